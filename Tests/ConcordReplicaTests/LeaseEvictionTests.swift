@@ -23,6 +23,21 @@ import Testing
         #expect(cluster.result(wait)?.status == .lockGranted)
     }
 
+    @Test func `a replayed grant does not prolong an evicted lease`() {
+        let cluster = LeaseHarness(level: 4)
+        let grant = ReplicaRequest.Body.write(.lease(.grant(ttlMilliseconds: 1000)), .key([1]))
+        let first = cluster.request(grant, at: cluster.leader)
+        cluster.pass(2)
+        let lease = LeaseID(cluster.outcome(first)?.revision.rawValue ?? 0)
+        _ = cluster.request(.write(.lease(.evict(lease)), .none), at: cluster.leader)
+        cluster.pass(900)
+        let second = cluster.request(grant, at: cluster.leader)
+        cluster.pass(2)
+        #expect(cluster.outcome(second)?.replayed == true && cluster.isAlive(lease))
+        cluster.pass(400)
+        #expect(!cluster.isAlive(lease))
+    }
+
     @Test func `an eviction can shorten a lease, but never prolongs it`() {
         let cluster = LeaseHarness(level: 4)
         let lease = cluster.grant(ttl: 60_000)

@@ -57,6 +57,23 @@ import Testing
         harness.expectAgreement()
     }
 
+    @Test func `a chunk that is read twice is sent once`() {
+        let (harness, leader, _) = MemberHarness.withOneBehind()
+        harness[leader].held = [.snapshots]
+        harness.unreachable = []
+        harness.pass(3000)
+        let reads = harness[leader].snapshotJobs.count { if case .read(_, 0, _, _) = $0 { true } else { false } }
+        var offsets: [UInt64] = []
+        harness.scripted.filter = { sent in
+            if case .snapshotChunk(let chunk) = sent.message, !chunk.bytes.isEmpty { offsets.append(chunk.offset) }
+            return true
+        }
+        harness[leader].held = []
+        harness.pass(3000)
+        #expect(reads > 1 && offsets.count { $0 == 0 } == 1)
+        harness.expectAgreement()
+    }
+
     /// The failure must not cause a second local snapshot to start alongside the first.
     @Test func `running out of space while receiving does not affect a snapshot being written`() {
         let (harness, leader, behind) = MemberHarness.withOneBehind()

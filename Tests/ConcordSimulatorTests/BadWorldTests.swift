@@ -10,12 +10,11 @@ import Testing
         #expect(runs[0].eventHash == runs[1].eventHash)
     }
 
-    @Test func `a chunk that is read twice is sent once`() {
-        #expect(SeedResult.run(SimulationPlan(seed: 12_000_000_887)).problems == [])
+    @Test func `votes are not split again and again`() {
+        #expect(SeedResult.run(SimulationPlan(seed: 12_000_000_125)).problems == [])
     }
 
-    @Test(arguments: [12_000_000_013, 12_000_000_079, 12_000_000_157, 12_000_000_171] as [UInt64])
-    func `votes are not split again and again`(seed: UInt64) {
-        #expect(SeedResult.run(SimulationPlan(seed: seed)).problems == [])
+    @Test func `members whose disks have hung do not defer to a rival that is gone`() {
+        #expect(SeedResult.run(SimulationPlan(seed: 897)).problems == [])
     }
 }

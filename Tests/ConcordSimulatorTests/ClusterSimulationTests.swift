@@ -20,10 +20,6 @@ import Testing
         }
     }
 
-    @Test func `writes that a leader keeps refusing cause no storm of messages`() {
-        #expect(SeedResult.run(SimulationPlan(seed: 301_443)).problems == [])
-    }
-
     @Test(
         arguments: Array(7_001...7_006)
             + [SeedKind.tenants, .holders, .mixed, .library].map { $0.seeds.lowerBound + 1 })

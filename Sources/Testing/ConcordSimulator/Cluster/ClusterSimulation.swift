@@ -62,7 +62,7 @@ package final class ClusterSimulation {
     var health: HealthWorkload
     var endurance: Endurance?
     var library: LibraryWorkload?
-    var registers = RegisterHistory()
+    var registers = RegisterCalls()
     var leaderChurn: LeaderChurn?
     /// Clients start no operations before this time.
     var quietUntil: UInt64 = 0

@@ -3,7 +3,7 @@ import ConcordModel
 
 /// The reads and writes of the registers, a few keys that only direct requests touch. `ConcordChecker` judges them, as a
 /// second opinion beside the models.
-struct RegisterHistory {
+struct RegisterCalls {
     /// A request. It is sent once, so without a response its outcome is unknown.
     struct Call {
         let key: Key

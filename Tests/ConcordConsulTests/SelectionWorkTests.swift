@@ -1,3 +1,4 @@
+import ConcordScripted
 import ConcordConsul
 import Testing
 
@@ -38,6 +39,21 @@ import Testing
             return consul.fetch("GET /v1/" + target + terms).status
         }
         #expect([status(seeking: "T1"), status(seeking: "T999")] == [200, 413])
+    }
+
+    @Test(arguments: [(240_000, 200), (300_000, 0)] as [(UInt64, Int)])
+    func `a reply is kept for five minutes at most`(pause: UInt64, statusWithoutWorker: Int) {
+        let consul = ConsulHarness()
+        register(tagsCount: 400, at: consul)
+        let read =
+            "GET /v1/health/service/web?filter="
+            + (300..<400).map { "T\($0)+in+Service.Tags" }.joined(separator: "+and+")
+        #expect(consul.fetch(read).status == 200)
+        consul.scripted.stall(pause)
+        consul.pass(2000)
+        consul.holdsJobs = true
+        #expect(consul.fetch("GET /v1/kv/other").status == 404)
+        #expect(consul.fetch(read).status == statusWithoutWorker)
     }
 
     /// No estimate had foreseen that a reply repeats these.

@@ -65,5 +65,7 @@ enum ConsulCallLimits {
     /// The replies that are kept for the next equal query while nobody waits for them.
     static let cachedRepliesMax = 10_000
     static let cachedBytesMax = 32 << 20
+    /// Otherwise, replies that nobody asks for again would make the memory grow for hours.
+    static let cachedMillisecondsMax: UInt64 = 300_000
     static let auditedKeyBytesMax = 256
 }

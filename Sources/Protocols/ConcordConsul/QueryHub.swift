@@ -72,6 +72,7 @@ final class QueryHub {
     private var lastSerial: UInt64 = 0
     /// What the views have gained since the unused ones were last dropped.
     private var added = (count: 0, bytes: 0)
+    private var nextDrop = UInt64.max
     /// The views have seen all events up to the revision, and this many after it.
     private var scanned = (revision: Revision.zero, events: 0)
     /// The catalog shows the members, whose changes take no revision.
@@ -115,6 +116,7 @@ final class QueryHub {
         views[identity] = view
         index.insert(view)
         added.count += 1
+        nextDrop = min(nextDrop, gateway.now + ConsulCallLimits.cachedMillisecondsMax)
         return view
     }
 
@@ -147,9 +149,8 @@ final class QueryHub {
             guard mayWork else { break }
         }
         if queue.isEmpty { queue = [] }
-        if added.count > ConsulCallLimits.cachedRepliesMax || added.bytes > ConsulCallLimits.cachedBytesMax {
-            dropUnused()
-        }
+        let isFull = added.count > ConsulCallLimits.cachedRepliesMax || added.bytes > ConsulCallLimits.cachedBytesMax
+        if isFull || gateway.now >= nextDrop { dropUnused() }
     }
 
     /// - Returns: whether the views have seen all events.
@@ -184,6 +185,7 @@ final class QueryHub {
     private func dropUnused() {
         for view in index.all where view.isUnused { remove(view) }
         added = (0, 0)
+        nextDrop = .max
     }
 
     private func enqueue(_ view: View) {

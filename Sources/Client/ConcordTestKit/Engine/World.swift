@@ -74,7 +74,8 @@ final class World {
 
     /// - Returns: `nil` if the client is closed.
     func open(
-        from host: Int, to member: any ExchangeTarget, isStreamed: Bool, _ signals: AsyncStream<Exchange.Signal>.Continuation
+        from host: Int, to member: any ExchangeTarget, isStreamed: Bool,
+        _ signals: AsyncStream<Exchange.Signal>.Continuation
     ) -> Exchange? {
         guard let client = clients[host], !client.isClosed else { return nil }
         lastExchange += 1

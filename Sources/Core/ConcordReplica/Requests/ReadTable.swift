@@ -108,7 +108,9 @@ struct ReadTable {
     /// this member must apply before it serves local reads.
     /// - Returns: a unique barrier id, or `nil` if no reads are waiting or too many barriers are in flight.
     mutating func beginBarrier() -> UInt64? {
-        guard needsBarrier, nextBarrierAt == nil, awaitingBarrier.count < ReplicaLimits.barriersInFlightMax else { return nil }
+        guard needsBarrier, nextBarrierAt == nil, awaitingBarrier.count < ReplicaLimits.barriersInFlightMax else {
+            return nil
+        }
         lastBarrier += 1
         awaitingBarrier.append(Group(barrier: lastBarrier, reads: newReads))
         newReads = []

@@ -10,6 +10,10 @@ import Testing
         #expect(runs[0].eventHash == runs[1].eventHash)
     }
 
+    @Test func `the model knows a read-only cluster`() {
+        #expect(SeedResult.run(SimulationPlan(seed: 12_000_001_434)).problems == [])
+    }
+
     @Test func `votes are not split again and again`() {
         #expect(SeedResult.run(SimulationPlan(seed: 12_000_000_125)).problems == [])
     }

@@ -37,6 +37,11 @@ import Testing
         #expect(Set(hashes).count == hashes.count)
     }
 
+    @Test(arguments: [3082, 3716, 3826] as [UInt64])
+    func `a member whose disk was full for long takes a snapshot as soon as it has space`(seed: UInt64) {
+        #expect(SeedResult.run(SimulationPlan(seed: seed)).problems == [])
+    }
+
     @Test func `tracing does not change a run`() {
         let quiet = ClusterSimulation(seed: 42)
         quiet.run()

@@ -68,6 +68,7 @@ extension Replica {
     mutating func diskSpace(isFull: Bool) {
         guard isFull != space.isFull else { return }
         space.measured(isFull: isFull)
+        if !isFull { snapshots.spaceFreed() }
         guard let leader = raftStatus.leader, leader != record.id else { return }
         send(.diskSpace(isFull: isFull), to: leader)
         space.reportAgain(at: isFull ? now + ReplicaLimits.fullDiskReportMilliseconds : .max)

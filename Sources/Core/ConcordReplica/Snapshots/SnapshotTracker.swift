@@ -122,6 +122,9 @@ struct SnapshotTracker: Sendable {
         return pause
     }
 
+    /// Allows the next attempt at once. The backoff keeps its length, in case there is room only for the log.
+    mutating func spaceFreed() { notBefore = 0 }
+
     /// Returns whether the out-of-space backoff is still in effect.
     func isPostponed(now: UInt64) -> Bool { now < notBefore }
 

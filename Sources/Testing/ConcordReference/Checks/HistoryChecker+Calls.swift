@@ -152,7 +152,9 @@ extension HistoryChecker {
             return history.mayShed || isLimited || request.template == "/v1/snapshot" ? nil : "nothing is overloaded"
         }
         guard !request.movesLeader, !call.conversation.isHindered else { return nil }
-        guard response.status == 504 || response.document?["retryable"] != .bool(false) else {
+        // Members whose states disagree may need an operator.
+        guard response.status == 504 || response.code == "read_only" || response.document?["retryable"] != .bool(false)
+        else {
             return "it is not marked as retryable"
         }
         let waitsForLeader = response.status == 408 || response.code == "no_leader"

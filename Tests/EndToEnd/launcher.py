@@ -259,6 +259,10 @@ class Member:
         events = [json.loads(line) for line in self.process.err.split("\n")[:-1] if f'"event":"{name}"' in line]
         return [event for event in events if fields.items() <= event.items()]
 
+    def logged(self, name: str) -> list[dict[str, Any]]:
+        """Waits for such an event. A thread of its own writes the log, so a line may come after the reply."""
+        return until(lambda: self.events(name), f"{self.name} logs {name}")
+
     def concord(self, *words: object) -> str:
         """Runs the command line against this member, as its administrator."""
         flags = ["--ca-file", "pki/ca.crt"] if self.tls_directory else []

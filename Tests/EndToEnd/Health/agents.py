@@ -45,7 +45,7 @@ def tokens(machine: Machine) -> None:
         equal(machine.ask("GET", url, caller=None).status, status, f"{url} without a token")
         equal(machine.ask("GET", url, None, "app", "-H", "Host: evil.example").status, 403, "a foreign Host")
     equal(machine.ask("PUT", f"{CONSUL}/v1/agent/service/register", {"Name": "x"}, "reader").status, 403, "a reader")
-    check(machine.events("registration_refused"), "the agent does not log a refused registration")
+    until(lambda: machine.events("registration_refused"), "the agent logs a refused registration")
     equal(machine.ask("GET", f"{NATIVE}/v1/machines/one").status, 403, "the machine's secret for a program")
     check("REFUSED" in machine.dig("plain.service.consul"), "DNS has a token")
     machine.stop()
@@ -93,8 +93,8 @@ def files(machine: Machine, member: Member) -> None:
     db, cron = Service(member, "db"), Service(member, "cron")
     becomes(db.statuses, {"db@one": "warning"}, "a command that exits with 1", 5)
     becomes(lambda: cron.reason("one"), "the command did not end in time", "a command that hangs", 5)
-    refused = [(Path(event["file"]).name, event["line"]) for event in machine.events("service_file_refused")]
-    equal(refused, [("bad.json", 3)], "the bad files")
+    refused = until(lambda: machine.events("service_file_refused"), "the agent logs a bad file")
+    equal([(Path(event["file"]).name, event["line"]) for event in refused], [("bad.json", 3)], "the bad files")
     flag.touch()
     becomes(db.statuses, {"db@one": "passing"}, "a command that succeeds", 5)
 

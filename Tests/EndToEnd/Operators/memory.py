@@ -74,7 +74,8 @@ def overwrite(cluster: Cluster, gigabytes: float) -> list[int]:
             statuses = cluster.put_all([(f"/data/{key}", value) for key in range(KEYS)], cluster.members[:2])
         check(set(statuses) <= {200, 201}, f"round {number} got {set(statuses)}")
     victim.ready()
-    check(victim.events("snapshot_installed") and cluster.members[0].events("snapshot_written"), "no snapshots")
+    victim.logged("snapshot_installed")
+    cluster.members[0].logged("snapshot_written")
     check(Path("backup").stat().st_size < 1.1 * KEYS * VALUE_BYTES, "the backup is larger than the data")
     print(f"{rounds * KEYS} overwrites succeeded, and the backup has {Path('backup').stat().st_size / 1e6:.0f} MB")
     return peaks
@@ -86,7 +87,7 @@ def grow(cluster: Cluster) -> None:
         while (status := first.ask("PUT", f"/v1/kv/more/{count}?parents", bytes(size)).status) == 201:
             count += 1
         equal(status, 507, "the refusal")
-    check(first.events("state_nearly_full"), "the log did not warn")
+    first.logged("state_nearly_full")
     print(cluster.finds("state_full", "more memory"), end="")
     cluster.type("lock", "/job", "--", "true")
     for member in cluster.members:

@@ -103,7 +103,7 @@ class CertificateTests(unittest.TestCase):
         renamed = issue('renamed', 'a', 'middle', extensions=[SERVER[1].replace(':a.', ':c.')], key='a')
         self.assertEqual(self.renew(renamed + self.middle), '')
         self.assertEqual([self.get('/v1/status', host).status for host in hosts], [403, 200, 200])
-        self.assertEqual([event['host'] for event in self.member.events('allowed_host_ignored')], ['*'])
+        self.assertEqual([event['host'] for event in self.member.logged('allowed_host_ignored')], ['*'])
 
     def test_an_authority_may_be_a_trusted_certificate_block(self):
         self.start(self.own + self.middle)
@@ -122,7 +122,7 @@ class EnvironmentTests(unittest.TestCase):
             'env', 'CONCORD_TLS_DIRECTORY=/x', 'concord_log_level=debug', 'CONCORD_CLUSTER_SECERT=hidden',
             'CONCORD_PORT=tcp://10.0.0.1:7400', 'CONCORD_PORT_7400_TCP_ADDR=10.0.0.1', 'CONCORD_SERVICE_HOST=10.0.0.1',
             'CONCORD_PEERS_SERVICE_PORT=7401', 'CONCORD_ENDPOINTS=http://127.0.0.1:1', 'CONCORD_BACKUP_KEEP=3']
-        member.start()
+        member.start().logged('ready')
         self.assertEqual({event['name']: event['advice'].split()[-1] for event in member.events('unknown_variable')}, {
             'CONCORD_TLS_DIRECTORY': 'CONCORD_TLS_DIR', 'concord_log_level': 'CONCORD_LOG_LEVEL',
             'CONCORD_CLUSTER_SECERT': 'CONCORD_CLUSTER_SECRET'})

@@ -74,6 +74,26 @@ import Testing
         harness.expectAgreement()
     }
 
+    @Test func `a member whose disk was full for long takes a snapshot as soon as it has space`() {
+        let (harness, _, behind) = MemberHarness.withOneBehind()
+        harness[behind].held = [.snapshots]
+        harness[behind].inputs.append(.diskSpace(isFull: true))
+        harness.unreachable = []
+        var failures = 0
+        for _ in 0..<100 where failures < 5 {
+            harness[behind].snapshotJobs = []
+            harness.pass(1000)
+            guard case .receive(let identity, _, _) = harness[behind].snapshotJobs.last else { continue }
+            harness[behind].inputs.append(.snapshot(.noSpaceToReceive(identity)))
+            failures += 1
+        }
+        #expect(failures == 5)
+        harness[behind].inputs.append(.diskSpace(isFull: false))
+        harness[behind].held = []
+        harness.pass(4000)
+        harness.expectAgreement()
+    }
+
     /// The failure must not cause a second local snapshot to start alongside the first.
     @Test func `running out of space while receiving does not affect a snapshot being written`() {
         let (harness, leader, behind) = MemberHarness.withOneBehind()

@@ -108,6 +108,9 @@ extension Replica {
             }
     }
 
+    /// What a leader knows after its own stall may be old, so the write is tried again until a quorum has answered.
+    var refusalForSpace: AppendRefusal { raft?.awaitsQuorumAfterStall == true ? .notAppended : .noSpace }
+
     private func isFull(_ member: MemberID) -> Bool {
         member == record.id ? space.isFull : space.isFull(member, now: now)
     }

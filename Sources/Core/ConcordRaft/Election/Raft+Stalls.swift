@@ -31,5 +31,5 @@ extension Raft {
     }
 
     /// Whether this leader has stalled, and no quorum has answered a round that began afterwards.
-    var awaitsQuorumAfterStall: Bool { (quorumContact ?? 0) < leaderState.resumedAt }
+    package var awaitsQuorumAfterStall: Bool { (quorumContact ?? 0) < leaderState.resumedAt }
 }

@@ -78,7 +78,7 @@ extension Replica {
         _ command: EncodedCommand, to batch: inout CommandBatch, _ origins: inout [Origin], isDiskFull: Bool
     ) {
         guard let origin = command.origin else { return }
-        if isDiskFull, command.needsDiskSpace { return refuse(origin, .noSpace) }
+        if isDiskFull, command.needsDiskSpace { return refuse(origin, refusalForSpace) }
         if command.concernsProposer { batch.append(prepare(command)) } else { batch.append(command) }
         origins.append(origin)
         guard batch.isFull else { return }

@@ -18,6 +18,8 @@ package struct HistoryChecker {
     private(set) var sessions: [Int] = []
     /// When a client asked for another leader, which may hold everything up for an election timeout.
     private let leaderMoves: [ClosedRange<Int>]
+    /// The last entry that may have come from each call.
+    private var lastEntries: [ObjectIdentifier: Int] = [:]
 
     package init(checking history: APIHistory) {
         self.history = history
@@ -26,6 +28,11 @@ package struct HistoryChecker {
             $0.sent.time...max($0.ended.time, $0.sent.time) + 600_000
         }
         versions = [model]
+        for (index, entry) in zip(1..., history.log) {
+            for case .call(let candidates, _) in entry.commands.map(\.action) {
+                for call in candidates where index <= call.ended.index { lastEntries[ObjectIdentifier(call)] = index }
+            }
+        }
         for entry in history.log where problems.isEmpty { replay(entry) }
         for call in history.calls where problems.isEmpty {
             if let complaint = check(call) { problems.append("\(complaint): \(call)") }
@@ -131,7 +138,8 @@ package struct HistoryChecker {
         }
     }
 
-    /// Equal requests to one member cannot be told apart in the log, so the one whose response fits is taken.
+    /// Equal requests to one member cannot be told apart in the log, so the one whose response fits is taken,
+    /// and of those the one whose chances end first.
     private mutating func execute(oneOf candidates: [APICall], operation: Int) {
         let index = versions.count
         let trials = candidates.filter { $0.execution == nil && $0.sent.index < index }.map { call in
@@ -139,7 +147,8 @@ package struct HistoryChecker {
             let reply = retries.serve(call.request, operation: operation, on: &model)
             return (rank: rank(of: call, for: reply), call: call, reply: reply, model: model, retries: retries)
         }
-        guard let best = trials.min(by: { ($0.rank, $0.call.ended.index) < ($1.rank, $1.call.ended.index) }) else {
+        let due = { [lastEntries] (call: APICall) in lastEntries[ObjectIdentifier(call)] ?? call.ended.index }
+        guard let best = trials.min(by: { ($0.rank, due($0.call)) < ($1.rank, due($1.call)) }) else {
             return problems.append("entry \(index) has a write that nobody has sent, or not so often: \(candidates)")
         }
         if best.rank == 2 { problems.append("entry \(index) must be answered with \(best.reply): \(best.call)") }

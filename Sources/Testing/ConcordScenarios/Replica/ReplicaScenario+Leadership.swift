@@ -17,6 +17,7 @@ extension ReplicaScenario {
                 also: "the end of the leader's connection starts an election without the usual wait", loseConnection),
             Episode("a leader with a full disk makes way, and writes need a quorum with space", fillDisks),
             Episode(also: "a leader with a full disk tries another member when a transfer fails", tryCandidates),
+            Episode(also: "after its own stall, a leader asks before it refuses for lack of space", stallWithFullDisk),
             Episode("a leader whose disk hangs steps down", hangDisk),
             Episode("the pause of a former leader does not count against a lock's wait", pauseLeader),
             Episode("nothing of a transfer outlives the term in which it began", transferAgain),
@@ -147,6 +148,13 @@ extension ReplicaScenario {
         cluster.cutOff = [full]
         try cluster.pass(400)
         try expect(cluster.send(put(), to: free), "noSpace")
+    }
+
+    private func stallWithFullDisk() throws {
+        let (leader, _) = try form()
+        cluster.stall(1000)
+        leader.inputs.append(.diskSpace(isFull: true))
+        try expect(cluster.send(put(), to: leader), "applied", after: 0...2500)
     }
 
     /// A new leader first waits for the reports. Then each candidate gets its turn, a second apart.

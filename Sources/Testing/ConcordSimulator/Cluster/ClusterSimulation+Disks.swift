@@ -59,7 +59,9 @@ extension ClusterSimulation {
         case .durable(let sequence):
             member.finished(sequence, milliseconds: member.clock.milliseconds(now))
             invariants.durable(sequence, at: member.position)
-        case .read: coverage.reached(.logReadBack)
+        case .read(_, let entries):
+            coverage.reached(.logReadBack)
+            noteLogRead(of: entries, at: member)
         // The server goes on without these entries. A process whose power is cut does not.
         case .unreadable(_, let error): throw error
         case .needsSegment(let preparation):

@@ -41,8 +41,10 @@ struct Healing {
     var writes = 0
     /// Whether all members that a pending membership change may need were healed. If so, the change must complete.
     var includesAll = false
-    /// When a healed member last got a part of a snapshot from a leader whose disk was left slow.
+    /// When a healed member last got a part of a snapshot, or older entries, from a leader whose disk was left slow.
     var slowChunkAt: UInt64?
+    /// How far that leader has read its log back.
+    var slowlyRead = LogIndex.zero
 }
 
 extension ClusterSimulation {
@@ -192,10 +194,20 @@ extension ClusterSimulation {
         healing?.slowChunkAt = now
     }
 
+    /// Only a read that gets further counts.
+    func noteLogRead(of entries: [Entry], at member: SimulatedMember) {
+        guard let healing, member.diskDelay.until == .max, member.isLeader, let last = entries.last?.index,
+            last > healing.slowlyRead, last <= member.running?.replica.appliedIndex ?? .zero
+        else { return }
+        traceEvent("\(member.name) reads entries up to \(last.rawValue) from a slow disk")
+        self.healing?.slowlyRead = last
+        self.healing?.slowChunkAt = now
+    }
+
     private func isolateOthers() {
         guard let healing else { return }
         if healing.writes == 0 {
-            // No leader can commit before its follower has the snapshot, so the bound counts from the last part.
+            // No leader can commit before its follower has caught up, so the bound counts from the last part.
             if let due = healing.slowChunkAt.map({ $0 + ClusterSimulation.promiseMicroseconds }), due > now {
                 return events.schedule(.stage(.restCutOff), at: due)
             }

@@ -336,7 +336,7 @@ let package = Package(
         tests("ConcordLinuxTests", ["ConcordLinux", "ConcordBytes"]),
         tests("ConcordProbeTests", ["ConcordProbe", "ConcordLinux", "ConcordAPI", "ConcordModel", "ConcordBytes"]),
         scenarioTests("ConcordReplica"),
-        scenarioTests("ConcordEndpoints", ["ConcordConsole"]),
+        scenarioTests("ConcordEndpoints", ["ConcordConsole", "ConcordReference"]),
         scenarioTests("ConcordGateway"),
         scenarioTests("ConcordEtcd"),
         scenarioTests("ConcordConsul"),

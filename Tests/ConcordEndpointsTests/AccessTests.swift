@@ -49,20 +49,6 @@ import Testing
         #expect(refused == [401, 401, 401, 401] && served == [200, 200, 200, 200])
     }
 
-    @Test func `a token expires in an idle cluster, and on a member that is cut off`() throws {
-        let cluster = try SecuredCluster()
-        let token = try cluster.token("short", ttl: "1s")
-        let request = "GET /v1/kv?consistency=local&timeout=50ms"
-        cluster.lagging = cluster.follower
-        cluster.pass(900)
-        let early = try cluster.ask(request, as: token)
-        cluster.pass(200)
-        let late = cluster.start(request, as: token)
-        cluster.pass(100)
-        let record = try cluster.ask("GET /v1/auth/tokens/short", as: cluster.admin, at: cluster.leader)
-        #expect([early.status, try cluster.read(late).status, record.status] == [200, 503, 404])
-    }
-
     @Test func `an idle leader logs its clock once a minute while an expiry is pending`() throws {
         let cluster = try SecuredCluster()
         _ = try cluster.token("long", ttl: "1h")

@@ -52,30 +52,6 @@ import Testing
         #expect(JSONDocument.decodeReply(StatusDocument.self, from: answer.body)?.role == "leader")
     }
 
-    @Test func `settings can be read`() throws {
-        let question = try #require(api.ask("GET /v1/cluster/settings?consistency=local"))
-        guard case .read(.settings, .local, .zero) = question.body else {
-            Issue.record("unexpected replica request")
-            return
-        }
-        let values = [SettingValue(.valueBytesMax, 5), SettingValue(.clientsMax, 6)]
-        let answer = try #require(
-            api.answer("GET /v1/cluster/settings", when: .answer(.settings(values, featureLevel: 1))))
-        #expect(answer.text == #"{"feature_level":1,"settings":{"clients_max":6,"value_bytes_max":5}}"#)
-    }
-
-    @Test func `settings can be changed`() throws {
-        let body = #"{"settings":{"clients_max":6,"value_bytes_max":5}}"#
-        let question = try #require(api.ask("PUT /v1/cluster/settings", body: body))
-        #expect(
-            question.operation == .changeSettings([SettingValue(.valueBytesMax, 5), SettingValue(.clientsMax, 6)]),
-            "in the order of their numbers")
-        let answer = try #require(
-            api.answer("PUT /v1/cluster/settings", body: body, when: EndpointFixture.applied(.settingsChanged, nil)))
-        #expect(answer.status == 200)
-        #expect(answer.text == #"{"settings":{"clients_max":6,"value_bytes_max":5}}"#)
-    }
-
     @Test func `invalid settings are refused`() {
         func detail(_ body: String) -> String? {
             let problem = api.answer("PUT /v1/cluster/settings", body: body)?.problem

@@ -3,6 +3,7 @@ import ConcordEndpoints
 import ConcordHTTP
 import ConcordModel
 import ConcordReplica
+import ConcordState
 import Testing
 
 /// Mutated requests must never trap, and each complete one must get exactly one well-formed response.
@@ -74,34 +75,12 @@ import Testing
     }
 
     private func result(_ body: ReplicaRequest.Body) -> ReplicaReply.Result {
-        switch body {
-        case .write(.changeMembers, _, _): EndpointFixture.applied(.memberChangeBegun, nil, number: 3)
-        case .write(.cancelMemberChange, _, _): EndpointFixture.applied(.memberChangeCancelled, nil, number: 3)
-        case .write(.changeSettings, _, _), .write(.capacity, _, _): EndpointFixture.applied(.settingsChanged, nil)
-        case .write(.lease, _, _): EndpointFixture.applied(.leaseGranted, nil, number: 3)
-        case .write(.lock, _, _): EndpointFixture.applied(.lockGranted, nil, number: 3)
-        case .write(.pathGuard, _, _): EndpointFixture.applied(.guardChanged, nil)
-        case .write: EndpointFixture.applied(.created, EndpointFixture.node(), number: 3)
-        case .read(.node, _, _): .answer(.node(EndpointFixture.node()))
-        case .read(.list, _, _):
-            .answer(
-                .page(
-                    ListPage(
-                        revision: Revision(9), childRevision: Revision(1), nodes: [EndpointFixture.node("/a/b")],
-                        count: 1,
-                        hasMore: true)))
-        case .read(.access, _, _): .failed(.denied(.unauthenticated))
-        case .read(.history, _, _): .answer(.notFound)
-        case .read(.topic, _, _): .answer(.topic(.futureOffset(next: 3)))
-        case .read(.capacity, _, _): .answer(.capacity(.quotas([])))
-        case .read(.settings, _, _): .answer(.settings([], featureLevel: 1))
-        case .read(.coordination(let query), _, _): .answer(.coordination(EndpointFixture.answer(to: query)))
-        case .poll(let query, _, _, let minimum, _): result(.read(query, .linearizable, minimum: minimum))
-        case .watch(let requests): .watch(requests.map { WatchStart(revision: $0.after ?? Revision(9)) })
-        case .keepAlive(let keepAlive):
-            .leases(keepAlive.leases.map { LeaseRenewal(lease: $0, status: .expired) })
-        case .cluster, .backup: .failed(.timeout)
-        case .transferLeadership: .failed(.transferRefused(.busy))
+        var state = StateMachine()
+        _ = state.apply(Command(operation: .put(PutOperation(key: key("/a/b"), value: [], createsParents: true))))
+        return switch body {
+        case .write(let operation, _, _): .outcome(state.apply(Command(operation: operation)))
+        case .read(let query, _, _), .poll(let query, _, _, _, _): .answer(state.answer(query))
+        default: .failed(.timeout)
         }
     }
 }

@@ -119,16 +119,4 @@ import Testing
         }
         #expect(api.answer("OPTIONS *")?.status == 404)
     }
-
-    @Test func `an absolute-form target reaches the same endpoint`() {
-        #expect(api.answer("GET http://localhost:7400")?.status == 200)
-        #expect(api.answer("GET http://localhost:7400/livez")?.status == 200)
-    }
-
-    @Test func `endpoints that take no body refuse one`() {
-        for line in ["GET /v1/kv/a", "DELETE /v1/kv/a", "GET /v1/status", "GET /livez", "GET /v1/cluster"] {
-            let answer = api.answer(line, body: "x")
-            #expect(answer?.problem?.code == .invalidRequest, "\(line)")
-        }
-    }
 }

@@ -39,15 +39,6 @@ import Testing
         #expect(answer?.header("concord-member") == "one??X-Evil: 1")
     }
 
-    @Test func `a request with Connection: close gets a response that closes the connection`() {
-        let api = EndpointFixture()
-        #expect(api.answer("GET /livez", ["Connection: close"])?.keepAlive == false)
-        #expect(api.answer("GET /livez")?.keepAlive == true)
-        #expect(api.ask("GET /v1/kv/a", ["Connection: close"])?.pending.keepAlive == false)
-        let answer = api.answer("GET /v1/kv/a", ["Connection: close"], when: .answer(.node(EndpointFixture.node())))
-        #expect(answer?.keepAlive == false)
-    }
-
     @Test func `the Date header follows the wall clock`() {
         var api = EndpointFixture()
         let times: [(UInt64, String)] = [

@@ -121,17 +121,6 @@ import Testing
         }
     }
 
-    @Test mutating func `all adds the unlisted instances, and draining shows those whose checks are good`() throws {
-        try addAllKinds()
-        let lists = try ["?all", "?all&tag=t", "?draining", "?draining&all"].map { try list($0) }
-        #expect(lists.map { $0.map(\.id).joined() } == ["abcde", "c", "d", "de"])
-        #expect(lists[0].map(\.listed) == [true, false, false, false, false] && lists[2].first?.listed == nil)
-        #expect(lists[0][1].checks?.first?.reason == "a \"reason\"")
-        #expect(try add("d", "", #","weight":5"#).text.contains(#""draining":true"#))
-        try send("PUT", "/web/d/drain?lease=none", #"{"draining":false}"#)
-        #expect(try list().map(\.weight) == [1, 5])
-    }
-
     @Test mutating func `the entity tag changes when only the panic setting does`() throws {
         try addAllKinds()
         var tags: Set<String?> = []

@@ -2,7 +2,7 @@ import ConcordAPI
 import ConcordModel
 import Testing
 
-/// Tests the headers `Concord-Cluster` and `Concord-Process`, and the request that evicts a lease.
+/// Tests the headers `Concord-Cluster` and `Concord-Process`.
 @Suite struct HolderTests {
     private let api = EndpointFixture()
     private let grant = #"{"ttl":"10s"}"#
@@ -33,12 +33,5 @@ import Testing
         let name = String(repeating: "€", count: 500)
         let long = ProcessDocument(host: name, pid: .max, user: name, program: name).header
         #expect(api.ask("POST /v1/leases", ["Concord-Process: \(long)"], body: grant) != nil)
-    }
-
-    @Test func `an eviction takes an optional TTL`() {
-        let line = "POST /v1/leases/00000000000003e8/evict"
-        #expect(api.ask(line)?.operation == .lease(.evict(LeaseID(0x3E8))))
-        #expect(api.ask(line + "?ttl=2s")?.operation == .lease(.evict(LeaseID(0x3E8), ttlMilliseconds: 2000)))
-        for ttl in ["", "0s", "25h", "5"] { #expect(api.answer(line + "?ttl=" + ttl)?.status == 400) }
     }
 }

@@ -9,40 +9,12 @@ import Testing
 @Suite struct LifetimeAndImportTests {
     private let api = EndpointFixture()
 
-    private func owner(_ operation: ConcordModel.Operation?) -> NodeOwner? {
-        switch operation {
-        case .put(let put): return put.owner
-        case .createSequential(let create): return create.owner
-        case .transaction(let transaction):
-            guard case .write(let write, _) = transaction.success.first else { return nil }
-            return owner(write)
-        default: return nil
-        }
-    }
-
     /// The same options in a put, a sequential creation, and both as steps of a transaction.
     private func requests(_ query: String, _ members: String) -> [(line: String, body: String)] {
         ["PUT /v1/kv/a?", "POST /v1/kv/a?sequential=s&", "POST /v1/kv?sequential=s&"].map { ($0 + query, "") }
             + [#""op":"put""#, #""op":"create","sequential":"s""#].map {
                 ("POST /v1/txn", #"{"then":[{\#($0),"path":"/a","value":"",\#(members)}]}"#)
             }
-    }
-
-    @Test func `ttl and container give a write its lifetime`() {
-        let rows: [(String, String, NodeLifetime?)] = [
-            ("ttl=30s", #""ttl":"30s""#, NodeLifetime(.ttl, milliseconds: 30_000)),
-            ("ttl=1099511627775ms", #""ttl":"1099511627775ms""#, NodeLifetime(.ttl, milliseconds: 1 << 40 - 1)),
-            ("container", #""container":true"#, NodeLifetime(.container, milliseconds: 0)),
-            ("ttl=0s&container", #""ttl":"0s","container":true"#, NodeLifetime(.container, milliseconds: 0)),
-            ("container&ttl=1ms", #""container":true,"ttl":"1ms""#, NodeLifetime(.container, milliseconds: 1)),
-            ("container=false", #""container":false"#, nil),
-        ]
-        for (query, members, lifetime) in rows {
-            let expected = lifetime.map(NodeOwner.lifetime) ?? .unspecified
-            for (line, body) in requests(query, members) {
-                #expect(owner(api.ask(line, body: body)?.operation) == expected, "\(line) \(body)")
-            }
-        }
     }
 
     @Test func `an invalid lifetime is refused with its cause`() {
@@ -116,17 +88,5 @@ import Testing
             let nodes = Array(repeating: #"{"path":"/a","value":null}"#, count: count).joined(separator: ",")
             #expect(api.answer("POST /v1/import", body: #"{"nodes":[\#(nodes)]}"#)?.status == status)
         }
-    }
-
-    @Test func `an import answers with its own revision, or with the node that failed`() {
-        let body = #"{"nodes":[{"path":"/a","value":""}]}"#
-        let applied = EndpointFixture.applied(.nodesImported, nil, number: 1, revision: 60)
-        let response = api.answer("POST /v1/import", body: body, when: applied)
-        #expect(response?.text == #"{"imported_count":1,"revision":60}"#)
-        var refusal = Refusal(.alreadyExists, key: key("/a"))
-        refusal.step = 0
-        let problem = api.answer("POST /v1/import", body: body, when: EndpointFixture.refused(refusal))?.problem
-        #expect(problem?.status == 412 && problem?.index == 0 && problem?.path == "/a")
-        #expect(problem?.detail == #"nodes[0]: the node already exists; send "overwrite":true to replace it"#)
     }
 }

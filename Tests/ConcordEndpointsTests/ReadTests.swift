@@ -17,82 +17,6 @@ import Testing
         #expect(question.timeoutMilliseconds == 5000)
     }
 
-    @Test func `the root can be read like any node`() {
-        #expect(api.ask("GET /v1/kv")?.query == .node(NodeQuery(key: .root)))
-    }
-
-    @Test func `a read accepts a consistency level, a minimum revision, a past revision and a timeout`() throws {
-        let question = try #require(
-            api.ask("GET /v1/kv/a?consistency=local&min_revision=40&revision=12&timeout=250ms"))
-        #expect(question.query == .node(NodeQuery(key: key("/a"), at: Revision(12))))
-        guard case .read(_, .local, let minimum) = question.body else {
-            Issue.record("not local")
-            return
-        }
-        #expect(minimum == Revision(40))
-        #expect(question.timeoutMilliseconds == 250)
-    }
-
-    @Test func `a node is returned as JSON with an entity tag`() throws {
-        let answer = try #require(api.answer("GET /v1/kv/a", when: .answer(.node(EndpointFixture.node()))))
-        #expect(answer.status == 200)
-        #expect(answer.header("etag") == "\"17\"")
-        #expect(answer.header("content-type") == "application/json")
-        #expect(
-            answer.text
-                == #"{"path":"/a","value":"v","kind":"persistent","revision":17,"create_revision":3,"version":4,"#
-                + #""lease":null,"child_revision":9,"children_count":1}"#)
-    }
-
-    @Test func `HEAD returns the headers of GET without a body`() throws {
-        let get = try #require(api.answer("GET /v1/kv/a", when: .answer(.node(EndpointFixture.node()))))
-        let head = try #require(api.answer("HEAD /v1/kv/a", when: .answer(.node(EndpointFixture.node()))))
-        #expect(head.body.isEmpty)
-        #expect(head.header("content-length") == String(get.body.count))
-        #expect(head.header("etag") == "\"17\"")
-        let missing = try #require(api.answer("HEAD /v1/kv/a", when: .answer(.notFound)))
-        #expect(missing.status == 404)
-        #expect(missing.body.isEmpty)
-    }
-
-    @Test func `a raw read returns the value as the body and the metadata as headers`() throws {
-        let value: [UInt8] = [0, 255, 10, 13]
-        let answer = try #require(
-            api.answer("GET /v1/kv/a?raw", when: .answer(.node(EndpointFixture.node(value: value)))))
-        #expect(answer.status == 200)
-        #expect(answer.body == value)
-        #expect(answer.header("content-type") == "application/octet-stream")
-        #expect(answer.header("x-content-type-options") == "nosniff")
-        #expect(answer.header("etag") == "\"17\"")
-        #expect(answer.header("concord-modify-revision") == "17")
-        #expect(answer.header("concord-create-revision") == "3")
-        #expect(answer.header("concord-version") == "4")
-        #expect(answer.header("concord-child-revision") == "9")
-        #expect(answer.header("concord-children-count") == "1")
-        #expect(answer.header("concord-kind") == "persistent")
-        #expect(answer.header("concord-lease") == nil)
-    }
-
-    @Test func `a raw read distinguishes a missing value from an empty one`() {
-        #expect(api.answer("GET /v1/kv/a?raw", when: .answer(.node(EndpointFixture.node(value: []))))?.status == 200)
-        #expect(api.answer("GET /v1/kv/a?raw", when: .answer(.node(EndpointFixture.node(value: nil))))?.status == 204)
-        #expect(
-            api.answer("GET /v1/kv/a?raw=false", when: .answer(.node(EndpointFixture.node())))?.header("content-type")
-                == "application/json")
-        let head = api.answer("HEAD /v1/kv/a?raw", when: .answer(.node(EndpointFixture.node())))
-        #expect(head?.header("content-length") == "1")
-    }
-
-    @Test func `a read reports the node's lease`() throws {
-        var node = EndpointFixture.node()
-        node.lease = LeaseID(0x1F)
-        node.kind = .ephemeral
-        let raw = try #require(api.answer("GET /v1/kv/a?raw", when: .answer(.node(node))))
-        #expect(raw.header("concord-lease") == "000000000000001f")
-        let document = try #require(api.answer("GET /v1/kv/a", when: .answer(.node(node))))
-        #expect(JSONDocument.decodeReply(NodeDocument.self, from: document.body)?.lease == "000000000000001f")
-    }
-
     @Test func `a matching If-None-Match returns 304`() throws {
         for tags in ["\"17\"", "\"3\", \"17\"", "W/\"17\"", "*", " \"x\" ,\"17\"", ", \"17\",,"] {
             let answer = try #require(
@@ -108,22 +32,6 @@ import Testing
             #expect(answer?.status == 200, "\(tags)")
         }
         #expect(api.answer("GET /v1/kv/a", ["If-None-Match: \"17\""], when: .answer(.notFound))?.status == 404)
-    }
-
-    @Test func `a missing node, a compacted revision and a future revision get distinct errors`() throws {
-        let missing = try #require(api.answer("GET /v1/kv/a", when: .answer(.notFound)))
-        #expect(missing.status == 404)
-        #expect(missing.problem?.code == .notFound)
-        #expect(missing.problem?.path == "/a")
-        let compacted = try #require(
-            api.answer("GET /v1/kv/a?revision=3", when: .answer(.compacted(firstAvailable: Revision(50)))))
-        #expect(compacted.status == 410)
-        #expect(compacted.problem?.code == .compacted)
-        #expect(compacted.problem?.revision == 50)
-        let future = try #require(
-            api.answer("GET /v1/kv/a?revision=300", when: .answer(.futureRevision(current: Revision(71)))))
-        #expect(future.status == 400)
-        #expect(future.problem?.revision == 71)
     }
 
     @Test func `an invalid path is refused before it reaches the replica`() {

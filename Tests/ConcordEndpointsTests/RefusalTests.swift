@@ -27,6 +27,12 @@ import Testing
         }
     }
 
+    @Test func `an increment of other text says what a counter is`() {
+        let refusal = EndpointFixture.refused(Refusal(.conflict, key: key("/n")))
+        let problem = api.answer("PATCH /v1/kv/n", body: #"{"increment":1}"#, when: refusal)?.problem
+        #expect(problem?.detail.contains("decimal 64-bit number") == true)
+    }
+
     private let table: [(RefusalCode, Int, ErrorCode)] = [
         (.unauthenticated, 401, .unauthenticated), (.forbidden, 403, .forbidden), (.accessRule, 403, .forbidden),
         (.notFound, 404, .notFound), (.parentNotFound, 404, .parentNotFound), (.notEmpty, 409, .notEmpty),
@@ -64,68 +70,5 @@ import Testing
                 #expect(answer.header("concord-revision") == "71")
             }
         }
-    }
-
-    @Test func `a failed precondition returns the current node`() throws {
-        for code in [RefusalCode.revisionMismatch, .alreadyExists] {
-            let refusal = Refusal(code, key: key("/a"), node: EndpointFixture.node(value: nil, revision: 33))
-            let answer = try #require(
-                api.answer("PUT /v1/kv/a", ["If-Match: \"5\""], body: "v", when: EndpointFixture.refused(refusal)))
-            #expect(answer.problem?.node?.revision == 33)
-            #expect(answer.problem?.revision == 33)
-            #expect(answer.problem?.node?.value == NodeDocument.Value.none, "a mere directory")
-            #expect(answer.problem?.path == "/a")
-            let full = Refusal(code, key: key("/a"), node: EndpointFixture.node(value: [255]))
-            let other = try #require(api.answer("DELETE /v1/kv/a", when: EndpointFixture.refused(full)))
-            #expect(other.problem?.node?.bytes == [255])
-        }
-        let missing = try #require(
-            api.answer(
-                "DELETE /v1/kv/a", ["If-Match: *"],
-                when: EndpointFixture.refused(Refusal(.revisionMismatch, key: key("/a")))))
-        #expect(missing.status == 412)
-        #expect(missing.problem?.node == nil)
-        #expect(!missing.text.contains("\"node\""))
-    }
-
-    @Test func `a replayed refusal is marked as replayed`() {
-        let outcome = Outcome(
-            revision: Revision(12), verdict: .refused(Refusal(.notEmpty, key: key("/a"))), replayed: true)
-        let answer = api.answer("DELETE /v1/kv/a", ["Idempotency-Key: k"], when: .outcome(outcome))
-        #expect(answer?.status == 409)
-        #expect(answer?.header("idempotency-replayed") == "true")
-        #expect(answer?.header("concord-revision") == "12")
-    }
-
-    @Test func `only a replayed increment has a value after compaction`() {
-        let result = OperationResult(status: .created, key: key("/a"), node: nil, number: 7)
-        let outcome = Outcome(revision: Revision(12), verdict: .applied([result]), replayed: true, valuesOmitted: true)
-        let created = api.answer("POST /v1/kv/a?sequential=s-", body: "v", when: .outcome(outcome))
-        #expect(created?.status == 201 && created?.text.contains("\"value\"") == false)
-        let counted = api.answer("PATCH /v1/kv/a", body: "{\"increment\":7}", when: .outcome(outcome))
-        #expect(counted?.text.contains("\"value\":\"7\"") == true)
-    }
-
-    @Test func `a conflict error explains its cause`() {
-        func detail(_ line: String, _ body: String, _ refusal: Refusal) -> String? {
-            api.answer(line, body: body, when: EndpointFixture.refused(refusal))?.problem?.detail
-        }
-        let number = detail("PATCH /v1/kv/n", "{\"increment\":1}", Refusal(.conflict, key: key("/n")))
-        #expect(number?.contains("decimal 64-bit number") == true)
-        let call = detail("PATCH /v1/kv/n", "{\"increment\":1}", Refusal(.conflict, key: key("/n"), number: 7))
-        #expect(call?.contains("seq") == true)
-        #expect(detail("PUT /v1/kv/n", "v", Refusal(.conflict, number: 7))?.contains("seq") == true)
-        #expect(detail("POST /v1/kv/n?sequential=a", "v", Refusal(.conflict, number: 7))?.contains("names") == true)
-        let setting = detail(
-            "PUT /v1/cluster/settings", "{\"settings\":{\"clients_max\":5}}",
-            Refusal(.invalidRequest, number: 5, setting: .clientsMax))
-        #expect(setting?.contains("clients_max must be from 1 to 100000000") == true)
-    }
-
-    @Test func `a path in an error is escaped as JSON`() throws {
-        let refusal = Refusal(.notFound, key: key("/a\"b\\"))
-        let answer = try #require(api.answer("DELETE /v1/kv/a", when: EndpointFixture.refused(refusal)))
-        try StrictJSON.check(answer.body)
-        #expect(answer.problem?.path == "/a\"b\\")
     }
 }

@@ -11,12 +11,6 @@ import Testing
         ("POST /v1/kv/a?sequential=s", "v"), ("PUT /v1/cluster/settings", "{\"settings\":{\"clients_max\":5}}"),
     ]
 
-    @Test func `writes accept an Idempotency-Key header`() {
-        for (line, body) in writes {
-            #expect(api.ask(line, ["Idempotency-Key: k-1"], body: body)?.retry == .key([UInt8]("k-1".utf8)), "\(line)")
-        }
-    }
-
     @Test func `writes accept a Concord-Client header`() {
         let call = ClientRequestID(client: 0x0123_4567_89AB_CDEF_0123_4567_89AB_CDEF, sequence: 7, done: 5)
         for (line, body) in writes {

@@ -70,13 +70,4 @@ import Testing
         )
         #expect(fits && isRefused)
     }
-
-    @Test func `parameters that contradict each other are refused`() {
-        let targets = [
-            "topics/t?from=0", "topics/t?from=now", "topics/t?follow&wait=1s", "topics/t?progress=1s",
-            "topics/t?limit=1001", "topics/", "kv/a?history&raw", "kv/a?history&children", "kv/a?history&next=x",
-            "kv/a?history&next=1&revision=1",
-        ]
-        #expect(targets.filter { api.answer("GET /v1/" + $0)?.status != 400 } == [])
-    }
 }

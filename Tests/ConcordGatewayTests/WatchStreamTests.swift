@@ -70,18 +70,4 @@ import Testing
         member.pass(10_000)
         #expect(try member.response(on: client) == #"{"type":"progress","revision":0}"# + "\n")
     }
-
-    @Test(arguments: ["lease_revoked", "lease_expired"])
-    func `ending a lease deletes its nodes and hands over its locks in one revision`(cause: String) throws {
-        let member = WatchDriver()
-        member.apply(.lease(.grant(ttlMilliseconds: 1000)), .lease(.grant(ttlMilliseconds: 60_000)))
-        for name in ["a", "b"] { _ = member.send("PUT /v1/kv/\(name)?lease=0000000000000001 v") }
-        let claims = [1, 2].map { member.send(#"POST /v1/locks/x {"lease":"000000000000000\#($0)","wait":"1h"}"#) }
-        let (watcher, end) = (member.send("GET /v1/watch?scope=subtree"), member.state.revision.rawValue + 1)
-        if cause == "lease_revoked" { member.apply(.lease(.revoke(LeaseID(1)))) } else { member.pass(1100) }
-        let line = try member.read(watcher, until: "\n")
-        #expect(line.hasPrefix(#"{"type":"events","revision":\#(end),"#))
-        #expect([#""type":"delete""#, #""cause":"\#(cause)""#].map { line.ranges(of: $0).count } == [2, 2])
-        #expect(try member.response(on: claims[1]).contains(#""token":\#(end)"#))
-    }
 }

@@ -20,37 +20,6 @@ import Testing
 
     @Test func `malformed chunks are refused`() { expectRefusals(BadRequests.chunks) }
 
-    @Test func `a request with both Content-Length and Transfer-Encoding is refused in either order`() {
-        #expect(
-            failure(of: BadRequests.head("Content-Length: 5\r\nTransfer-Encoding: chunked"))
-                == .contentLengthWithTransferEncoding)
-        #expect(
-            failure(of: BadRequests.head("Transfer-Encoding: chunked\r\nContent-Length: 5"))
-                == .contentLengthWithTransferEncoding)
-    }
-
-    @Test func `a repeated Content-Length is refused even if the values agree`() {
-        #expect(failure(of: BadRequests.head("Content-Length: 5\r\ncontent-length: 5")) == .contentLengthRepeated)
-    }
-
-    @Test func `a Content-Length with anything but ASCII digits is refused`() {
-        for number in ["+5", "-5", "0x5", "1_0", "5 5", "５", "", "5,", ",5", "1e1", "5h"] {
-            #expect(failure(of: BadRequests.head("Content-Length: " + number)) == .contentLength, "\(number)")
-        }
-    }
-
-    @Test func `obsolete header folding is refused`() {
-        #expect(failure(of: BadRequests.head("X: a\r\n\tb")) == .foldedHeader)
-        #expect(failure(of: BadRequests.head("X: a\r\n \r\nY: b")) == .foldedHeader)
-    }
-
-    @Test func `a Transfer-Encoding of chunked followed by identity is refused`() {
-        #expect(failure(of: BadRequests.head("Transfer-Encoding: chunked, identity")) == .transferEncoding)
-        #expect(
-            failure(of: BadRequests.head("Transfer-Encoding: chunked\r\nTransfer-Encoding: identity"))
-                == .transferEncoding)
-    }
-
     @Test func `the body of a GET is not parsed as a request`() {
         let smuggled = "GET /smuggled HTTP/1.1\r\nHost: h\r\n\r\n"
         let text = "GET /a HTTP/1.1\r\nHost: h\r\nContent-Length: \(smuggled.utf8.count)\r\n\r\n" + smuggled

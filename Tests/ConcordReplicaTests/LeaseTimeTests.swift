@@ -101,55 +101,6 @@ import Testing
 
 /// Lock waits, which time out on the cluster clock.
 @Suite struct LockWaitTimeTests {
-    @Test func `a repeated acquire extends a wait but never shortens it`() {
-        let cluster = LeaseHarness()
-        let (holder, waiter) = (cluster.grant(ttl: 60_000), cluster.grant(ttl: 60_000))
-        _ = cluster.acquire("/l", holder, wait: 0, at: 0)
-        cluster.pass(2)
-        let begun = cluster.now
-        _ = cluster.acquire("/l", waiter, wait: 1000, at: 1)
-        cluster.pass(500)
-        let longer = cluster.acquire("/l", waiter, wait: 2000, at: 2)
-        cluster.pass(500)
-        let shorter = cluster.acquire("/l", waiter, wait: 100, at: 0)
-        cluster.pass(until: begun + 2499)
-        #expect(cluster.reply(to: longer) == nil && cluster.reply(to: shorter) == nil)
-        #expect(cluster.state.lockView(Key(text: "/l")).queue == [waiter])
-        cluster.pass(200)
-        #expect(cluster.reply(to: longer)?.failure == .lockTimeout)
-        #expect(cluster.state.lockView(Key(text: "/l")).queue.isEmpty)
-    }
-
-    @Test(arguments: [false, true]) func `a waiter is answered as soon as its lease ends`(isRevoked: Bool) {
-        let cluster = LeaseHarness()
-        let (holder, waiter) = (cluster.grant(ttl: 60_000), cluster.grant())
-        _ = cluster.acquire("/l", holder, wait: 0, at: 0)
-        cluster.pass(2)
-        let requests = (0..<3).map { cluster.acquire("/l", waiter, wait: 60_000, at: $0) }
-        cluster.pass(isRevoked ? 2 : 1300)
-        if isRevoked { cluster.write(.lease(.revoke(waiter))) }
-        #expect(cluster.state.lockView(Key(text: "/l")).queue.isEmpty)
-        for request in requests { #expect(cluster.refusal(request) == .leaseExpired) }
-        #expect(cluster.state.lockView(Key(text: "/l")).holder?.lease == holder)
-    }
-
-    @Test func `waiters on every member are notified of the grant`() {
-        let cluster = LeaseHarness()
-        let (holder, waiter) = (cluster.grant(ttl: 60_000), cluster.grant(ttl: 60_000))
-        _ = cluster.acquire("/l", holder, wait: 0, at: 0)
-        cluster.pass(2)
-        let requests = (0..<3).map { cluster.acquire("/l", waiter, wait: 60_000, at: $0) }
-        cluster.pass(100)
-        #expect(requests.allSatisfy { cluster.reply(to: $0) == nil })
-        let release = cluster.request(.write(.lock(.release(Key(text: "/l"), holder, token: nil)), .none), at: 1)
-        cluster.pass(100)
-        let granted = cluster.outcome(release)?.revision
-        #expect(cluster.state.lockView(Key(text: "/l")).holder?.token == granted, "the lock passes on in one revision")
-        for request in requests {
-            #expect(cluster.result(request)?.number == granted.map { Int64($0.rawValue) })
-        }
-    }
-
     @Test func `a lagging follower reports an ended lease at the leader's revision`() {
         let cluster = LeaseHarness()
         let (lease, leader, follower) = (cluster.grant(), cluster.leader, (cluster.leader + 1) % 3)

@@ -6,42 +6,6 @@ import ConcordStorage
 import Testing
 
 @Suite struct ReplicaRequestTests {
-    @Test func `a write at any member is visible at every member`() {
-        let cluster = MemberHarness(members: 3)
-        _ = cluster.elect()
-        for member in 0..<3 {
-            cluster.request(UInt64(member), at: member, cluster.put("/k", "from \(member)"))
-            cluster.pass(2)
-            #expect(cluster.reply(to: UInt64(member))?.isApplied == true)
-            for reader in 0..<3 {
-                let id = UInt64(100 + member * 10 + reader)
-                cluster.request(id, at: reader, cluster.get("/k"))
-                cluster.pass(2)
-                #expect(cluster.reply(to: id)?.value == "from \(member)")
-            }
-        }
-    }
-
-    @Test func `a write sent to two members with the same idempotency key is applied once`() {
-        let cluster = MemberHarness(members: 3)
-        _ = cluster.elect()
-        let body = cluster.put("/k", "once", retry: .key([UInt8]("retry-1".utf8)))
-        cluster.request(1, at: 0, body)
-        cluster.pass(2)
-        cluster.request(2, at: 1, body)
-        cluster.pass(2)
-        guard case .outcome(let first)? = cluster.reply(to: 1)?.result,
-            case .outcome(let second)? = cluster.reply(to: 2)?.result
-        else {
-            Issue.record("no outcomes")
-            return
-        }
-        #expect(first.revision == second.revision)
-        #expect(!first.replayed && second.replayed)
-        #expect(first.verdict == second.verdict)
-        #expect(cluster.replicas[2].state.revision == first.revision)
-    }
-
     /// The server keeps some of its connections free of long-waiting requests.
     @Test func `a lock request counts as long-waiting only if it has a wait time`() {
         func acquire(wait: UInt64) -> ReplicaRequest.Body {

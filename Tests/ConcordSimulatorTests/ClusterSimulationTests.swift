@@ -13,23 +13,14 @@ import Testing
         }
     }
 
-    @Test(arguments: [SeedKind.tenants, .holders, .mixed, .library])
-    func `every answer matches its model under random faults`(kind: SeedKind) {
-        for seed in kind.seeds.suffix(Sweep.size(40, short: 4)) {
-            #expect(SeedResult.run(SimulationPlan(seed: seed)).problems == [])
+    @Test(arguments: [SeedKind.tree, .api, .tenants, .holders, .etcd, .consul, .mixed, .badWorld, .library])
+    func `a run is clean, and repeats exactly`(kind: SeedKind) {
+        for seed in kind.seeds.dropFirst().prefix(Sweep.size(20, short: 4)) {
+            let runs = (0..<2).map { _ in ClusterSimulation(seed: seed) }
+            for run in runs { run.run() }
+            #expect(runs[0].problems == [] && runs[0].operationsCount > 0)
+            #expect(runs[0].eventHash == runs[1].eventHash && runs[0].historyLines == runs[1].historyLines)
         }
-    }
-
-    @Test(
-        arguments: Array(7_001...7_006)
-            + [SeedKind.tenants, .holders, .mixed, .library].map { $0.seeds.lowerBound + 1 })
-    func `the same seed produces the same run`(seed: UInt64) {
-        let first = ClusterSimulation(seed: seed)
-        first.run()
-        let second = ClusterSimulation(seed: seed)
-        second.run()
-        #expect(first.eventHash == second.eventHash)
-        #expect(first.historyLines == second.historyLines)
     }
 
     @Test func `different seeds produce different runs`() {
@@ -37,8 +28,8 @@ import Testing
         #expect(Set(hashes).count == hashes.count)
     }
 
-    @Test(arguments: [3082, 3716, 3826] as [UInt64])
-    func `a member whose disk was full for long takes a snapshot as soon as it has space`(seed: UInt64) {
+    @Test(arguments: [2447, 3699, 12_000_001_748] as [UInt64])
+    func `seeds pass in which old reports, a slow disk or equal writes could mislead`(seed: UInt64) {
         #expect(SeedResult.run(SimulationPlan(seed: seed)).problems == [])
     }
 

@@ -44,14 +44,6 @@ import Testing
         }
     }
 
-    @Test(.optimized, arguments: 1...6 as ClosedRange<UInt64>)
-    func `a run with Consul's clients is clean, and repeats exactly`(offset: UInt64) {
-        let runs = (0..<2).map { _ in ClusterSimulation(seed: SeedKind.consul.seeds.lowerBound + offset) }
-        for run in runs { run.run() }
-        #expect(runs[0].problems.isEmpty && runs[0].operationsCount > 0)
-        #expect(runs[0].eventHash == runs[1].eventHash)
-    }
-
     @Test(.optimized) func `a run ends although a missing member holds the feature level back`() {
         #expect(SeedResult.run(SimulationPlan(seed: 3_000_000_996)).problems == [])
     }

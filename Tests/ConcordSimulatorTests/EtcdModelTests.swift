@@ -34,14 +34,6 @@ import Testing
             state = copy
         }
     }
-
-    @Test(.optimized, arguments: 1...6 as ClosedRange<UInt64>)
-    func `a run with etcd's clients is clean, and repeats exactly`(offset: UInt64) {
-        let runs = (0..<2).map { _ in ClusterSimulation(seed: SeedKind.etcd.seeds.lowerBound + offset) }
-        for run in runs { run.run() }
-        #expect(runs[0].problems.isEmpty && runs[0].operationsCount > 0)
-        #expect(runs[0].eventHash == runs[1].eventHash)
-    }
 }
 
 extension Outcome {

@@ -141,17 +141,6 @@ struct EndpointFixture {
             childVersion: 2, childrenCount: 1)
     }
 
-    static func applied(
-        _ status: OperationResult.Status, _ node: Node?, number: Int64? = nil, revision: UInt64 = 71,
-        replayed: Bool = false, key: Key? = nil
-    ) -> ReplicaReply.Result {
-        let result = OperationResult(status: status, key: key ?? node?.key ?? .root, node: node, number: number)
-        return .outcome(
-            Outcome(
-                revision: Revision(revision), verdict: .applied([result]), replayed: replayed,
-                valuesOmitted: node == nil))
-    }
-
     static func refused(_ refusal: Refusal) -> ReplicaReply.Result {
         .outcome(Outcome(revision: Revision(71), verdict: .refused(refusal)))
     }

@@ -58,11 +58,6 @@ final class CoordinationCluster {
     func documents(_ target: String, at member: Int = 0) throws -> RawClient {
         try servers.client(member).open(target)
     }
-
-    /// Returns the request header for a fencing token.
-    static func token(_ token: Int, of lock: String) -> [String] {
-        ["Concord-Fencing-Token: \(token); lock=\"\(lock)\""]
-    }
 }
 
 extension ServerCluster {
@@ -109,8 +104,8 @@ extension RawClient {
         return try #require(try JSONSerialization.jsonObject(with: Data(text.utf8)) as? [String: Any])
     }
 
-    /// Skips to the next document of a type. The state of a lock or a service has none.
-    func next(_ type: String?) throws -> [String: Any] {
+    /// Skips to the next document of a type.
+    func next(_ type: String) throws -> [String: Any] {
         while true {
             let document = try next()
             if document["type"] as? String == type { return document }

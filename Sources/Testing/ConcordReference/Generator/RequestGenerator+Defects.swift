@@ -2,7 +2,7 @@
 
 extension RequestGenerator {
     /// Each is a method, a target and perhaps a body, and gets 400 `invalid_request`.
-    private static let invalidRequests = #"""
+    package static let invalidRequests = #"""
         GET /v1/kv/a?values
         GET /v1/kv/a?children&raw
         GET /v1/kv/a?children&count&limit=1

@@ -23,6 +23,8 @@ struct DiskSpaceTracker: Sendable {
     /// Handles a leader change. A follower with a full disk reports it immediately. A new leader waits for these
     /// reports before transferring; otherwise members with full disks would pass leadership around forever.
     mutating func follow(_ raftStatus: RaftStatus, now: UInt64) {
+        // Only the leader of the time is told that a disk has space again.
+        fullSince = [:]
         transferRotation = TransferTargetRotation(notBefore: now + ReplicaLimits.fullDiskReportMilliseconds)
         reportDueAt = isFull && raftStatus.role == .follower && raftStatus.leader != nil ? 0 : .max
     }

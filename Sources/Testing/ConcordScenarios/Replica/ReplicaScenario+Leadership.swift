@@ -18,6 +18,7 @@ extension ReplicaScenario {
             Episode("a leader with a full disk makes way, and writes need a quorum with space", fillDisks),
             Episode(also: "a leader with a full disk tries another member when a transfer fails", tryCandidates),
             Episode(also: "after its own stall, a leader asks before it refuses for lack of space", stallWithFullDisk),
+            Episode(also: "a report of a full disk ends with the leadership that got it", leadAgain),
             Episode("a leader whose disk hangs steps down", hangDisk),
             Episode("the pause of a former leader does not count against a lock's wait", pauseLeader),
             Episode("nothing of a transfer outlives the term in which it began", transferAgain),
@@ -148,6 +149,15 @@ extension ReplicaScenario {
         cluster.cutOff = [full]
         try cluster.pass(400)
         try expect(cluster.send(put(), to: free), "noSpace")
+    }
+
+    private func leadAgain() throws {
+        let (leader, followers) = try form()
+        for member in followers { try feed(.diskSpace(isFull: true), to: member) }
+        try makeLeader(followers[0])
+        for member in followers { try feed(.diskSpace(isFull: false), to: member) }
+        try makeLeader(leader)
+        try write(at: leader)
     }
 
     private func stallWithFullDisk() throws {

@@ -34,6 +34,16 @@ import Testing
         }
     }
 
+    @Test func `a reply with several spellings is not kept when access control begins`() {
+        let consul = ConsulHarness(level: 5)
+        for (name, port) in [("web", 7001), ("Web", 7002)] {
+            consul.fetch("PUT /v1/agent/service/register", #"{"ID":"i\#(port)","Name":"\#(name)","Port":\#(port)}"#)
+        }
+        #expect(consul.fetch("GET /v1/health/service/web").body.contains("i7002"))
+        let reply = consul.fetch("GET /v1/health/service/web", token: consul.issueToken("t", service(.read, "/web")))
+        #expect(reply.body.contains("i7001") && !reply.body.contains("i7002"))
+    }
+
     @Test func `a member without a leader does not call a new token unknown, even in a stale read`() {
         let consul = ConsulHarness(level: 5)
         let old = consul.issueToken("old", Right(.services, .read))

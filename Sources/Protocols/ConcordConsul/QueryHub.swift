@@ -77,6 +77,8 @@ final class QueryHub {
     private var scanned = (revision: Revision.zero, events: 0)
     /// The catalog shows the members, whose changes take no revision.
     private var members: [ClusterMember] = []
+    /// Access control decides which spellings a service's name stands for.
+    private var hadAccessControl = false
     private var nextSweep = UInt64.max
     private var isStopping = false
     private var wasInOutage = false
@@ -132,8 +134,9 @@ final class QueryHub {
         guard blockedCount > 0 || !queue.isEmpty else { return }
         let end = gateway.environment.nanoseconds() + OverloadLimits.turnNanoseconds
         var mayWork: Bool { gateway.environment.nanoseconds() <= end }
-        if members != state.members.members || gateway.member.isDiverged {
+        if members != state.members.members || hadAccessControl != state.isAccessEnabled || gateway.member.isDiverged {
             members = state.members.members
+            hadAccessControl = state.isAccessEnabled
             index.all.forEach(invalidate)
         }
         while !scan(state) {

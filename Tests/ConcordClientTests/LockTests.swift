@@ -40,6 +40,19 @@ import Testing
         #expect(next > token)
     }
 
+    @Test func `a silent member does not use up the time of a release`() async throws {
+        var options = ConcordClient.Options()
+        options.attemptTimeout = .seconds(5)
+        let client = try clock.client(of: cluster, options: options)
+        let task = Task {
+            try await client.withLock("/x") { _ in
+                cluster.setFault { $0.line == "DELETE /v1/locks/x" && cluster.count($0.line) == 1 ? .lost : nil }
+            }
+        }
+        try await clock.pass(until: task).get()
+        #expect(cluster.count("DELETE /v1/locks/x") == 2 && cluster.holder(of: "/x") == nil)
+    }
+
     @Test func `the next scope reuses the lease if every request was answered`() async throws {
         let client = try clock.client(of: cluster)
         let first = try await client.withLock("/x") { $0.lease }

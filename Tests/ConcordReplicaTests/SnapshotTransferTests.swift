@@ -57,6 +57,23 @@ import Testing
         harness.expectAgreement()
     }
 
+    @Test func `after a new connection, a transfer goes on without waiting for its timeout`() {
+        let (harness, leader, behind) = MemberHarness.withOneBehind()
+        var lostCount = 0
+        harness.scripted.filter = { sent in
+            guard case .snapshotChunk(let chunk) = sent.message, !chunk.bytes.isEmpty else { return true }
+            lostCount += 1
+            return false
+        }
+        harness.unreachable = []
+        harness.step(atMost: 3000) { lostCount > 0 }
+        harness.scripted.filter = { _ in true }
+        harness.scripted.connect(harness[leader], harness[behind])
+        harness.pass(300)
+        #expect(lostCount > 0)
+        harness.expectAgreement()
+    }
+
     @Test func `a chunk that is read twice is sent once`() {
         let (harness, leader, _) = MemberHarness.withOneBehind()
         harness[leader].held = [.snapshots]

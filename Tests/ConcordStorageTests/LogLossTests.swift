@@ -247,6 +247,18 @@ private struct Member {
         #expect(recovered.entries.prefix(9) == member.entries.prefix(9))
     }
 
+    @Test func `a loss is over once the log has an entry of its term`() throws {
+        let member = try Member()
+        member.flip(byte: 4 * block + 120)
+        var opened = try openDirectory(member.disk)
+        for index: UInt64 in [10, 11] { try opened.log.write([write(entries(index...index, term: 3))]) }
+        let used = member.disk.durableSnapshot().filter { $0.key.hasPrefix("log-") && $0.value.contains { $0 != 0 } }
+        let (name, bytes) = try #require(used.max { $0.key < $1.key })
+        member.disk.flipBit(0, ofByte: try #require(bytes.lastIndex { $0 != 0 }) / block * block + 130, in: name)
+        let loss = try #require(member.open().hardState.possibleLogLoss)
+        #expect(loss.term == Term(4) && !loss.isConfirmed)
+    }
+
     /// A valid header locates the next group even if its own records are corrupt.
     @Test func `with two corrupt final groups, an invalid last header leaves the extent of the loss unknown`() throws {
         let member = try Member()

@@ -3,12 +3,14 @@ import Testing
 
 /// Tests watch streams while members stop.
 @Suite(.serialized) struct WatchRequestTests {
-    @Test func `a watch can resume on another member when its member shuts down`() throws {
+    @Test func `at a shutdown, a long poll is answered, and a watch can resume on another member`() throws {
         let cluster = try CoordinationCluster(3)
         let known = try cluster.request("PUT", "/v1/kv/a", "1").number("revision")
+        let poll = try cluster.begin("GET", "/v1/kv/a?wait=5m&after=\(known)")
         let watches = try (0..<3).map { try cluster.documents("/v1/watch?path=/a&from=\(known)", at: $0) }
         #expect(try watches.allSatisfy { try $0.next("events")["revision"] as? Int == known })
         try #require(cluster.servers.processes[0]).process.send(.terminate)
+        #expect(try poll.answer().text("value") == "1")
         let end = try watches[0].next("end")
         #expect(end["reason"] as? String == "stopping")
         let last = try #require(end["revision"] as? Int)

@@ -20,13 +20,19 @@ let strict: [SwiftSetting] =
 /// no setting for this, and calls every raw flag unsafe. This one changes only debug information, and removes no check.
 let lineTables = SwiftSetting.unsafeFlags(["-Xfrontend", "-gline-tables-only"])
 /// A debug build compiles a module in one process, as a release build does, instead of reading it again for every few
-/// files. `-num-threads` still gives each file its own object. Only a release build verifies the compiler's output.
-let wholeModuleFlags = ["-wmo", "-disable-batch-mode", "-num-threads", "2", "-no-emit-module-separately-wmo"]
+/// files.
+let wholeModuleFlags = ["-wmo", "-disable-batch-mode", "-no-emit-module-separately-wmo"]
+/// SwiftPM expects an object for each file, which takes `-num-threads`. All but one stay empty, because each would
+/// repeat the code that copies and destroys values.
+let oneObject = ["-num-threads", "2", "-Xfrontend", "-enable-single-module-llvm-emission"]
+/// Only a release build verifies the compiler's output.
 let skippedWork = ["-index-ignore-system-modules", "-Xfrontend", "-disable-llvm-verify"]
 /// These flags only shorten a debug build. They remove no check at run time, and never reach an optimized program.
-let wholeModules = SwiftSetting.unsafeFlags(wholeModuleFlags + skippedWork, .when(configuration: .debug))
+let wholeModules = SwiftSetting.unsafeFlags(wholeModuleFlags + oneObject + skippedWork, .when(configuration: .debug))
 /// This saves three fifths of the compile time, for code that is not part of `concordd` or `concord`.
 let unoptimized = SwiftSetting.unsafeFlags(["-Onone"])
+/// For the small module whose loops touch every byte. Checks of bounds, overflow and exclusive access stay.
+let optimized = SwiftSetting.unsafeFlags(["-O"], .when(configuration: .debug))
 /// A failed `#expect` names its own line, and emitting a test module separately would expand every macro twice.
 let testFlags = SwiftSetting.unsafeFlags(["-Xfrontend", "-gnone", "-no-emit-module-separately-wmo"])
 
@@ -83,6 +89,7 @@ func settings(_ name: String) -> [SwiftSetting] {
     let common =
         strict + [wholeModules] + (isForDebugger ? [] : [lineTables])
         + (hotModules.contains(name) ? [noAccessChecks, eagerMoves] : [])
+    if name == "ConcordBytes", !isForDebugger { return common + [optimized] }
     // An optimized model halves the time of a seed, which pays before thousands of them.
     if name == "ConcordReference", Context.environment["CONCORD_MANY_SEEDS"] != nil { return common }
     return common + (unoptimizedModules.contains(name) ? [unoptimized] : [])
@@ -303,7 +310,10 @@ let package = Package(
         program("concord-jepsen", ["ConcordTrials", "ConcordHarness", "ConcordCommandLine"]),
         program(
             "concord-sim",
-            ["ConcordSimulator", "ConcordScenarios", "ConcordReference", "ConcordLinux", "ConcordCommandLine"]),
+            [
+                "ConcordSimulator", "ConcordScenarios", "ConcordReference", "ConcordLinux", "ConcordCommandLine",
+                "CConcordAllocator",
+            ]),
         program(
             "concord-work",
             [
@@ -349,7 +359,7 @@ let package = Package(
             "ConcordSimulatorTests",
             [
                 "ConcordScenarios", "ConcordSimulator", "ConcordReplica", "ConcordStorage", "ConcordState",
-                "ConcordRaft", "ConcordModel", "ConcordBytes", "ConcordChecker",
+                "ConcordRaft", "ConcordModel", "ConcordBytes", "ConcordChecker", "CConcordAllocator",
             ]),
         tests(
             "ConcordGoldenTests",
@@ -366,7 +376,8 @@ let package = Package(
                 "ConcordGateway", "ConcordReplica", "ConcordRaft", "ConcordModel", "ConcordBytes",
             ]),
         tests("ConcordTestKitTests", ["ConcordTestKit", "ConcordClient", "ConcordModel"]),
-        tests("ConcordSmokeTests", ["ConcordLinux", "ConcordBytes"]),
+        // They only run the tool. Without this dependency, it would compile last, beside an idle core.
+        tests("ConcordSmokeTests", ["ConcordLinux", "ConcordBytes", "ConcordTool"]),
         tests("ConcordToolTests", ["ConcordTool", "ConcordScripted", "ConcordEndpoints"]),
         tests("ConcordCommandLineTests", ["ConcordCommandLine"]),
         tests(

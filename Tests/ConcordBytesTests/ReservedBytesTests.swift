@@ -13,7 +13,7 @@ import Testing
     }
 
     @Test func `numbers of every length are written in decimal`() {
-        let powers = (0..<19).reduce([UInt64(1)]) { powers, _ in powers + [powers[powers.count - 1] * 10] }
+        let powers = Array(sequence(first: UInt64(1)) { $0 * 10 }.prefix(20))
         // These have every value in each half of their digits.
         let halves = (0..<10_000 as Range<UInt64>).flatMap { [$0, $0 * 10_000 + 9999 - $0] }
         for number in powers + powers.map({ $0 - 1 }) + [.max] + halves {

@@ -33,7 +33,9 @@ import Testing
         guard !words.isEmpty || lowercased.containsBytes(of: "issue") else { return [] }
         return text.split(separator: "\n", omittingEmptySubsequences: false).enumerated().flatMap { index, line in
             var found = words.filter { line.lowercased().contains($0) }
-            if mentionsIssueNumber(String(line)) { found.append("an issue number") }
+            if line.lowercased().containsBytes(of: "issue"), mentionsIssueNumber(String(line)) {
+                found.append("an issue number")
+            }
             return found.map { Finding(path, line: index + 1, "\($0) is not allowed") }
         }
     }

@@ -52,10 +52,12 @@ import Testing
     /// The only lines of the manifest that may set compiler flags. Each shortens the build or the path of a request.
     static let approvedFlags = [
         #"let lineTables = SwiftSetting.unsafeFlags(["-Xfrontend", "-gline-tables-only"])"#,
-        #"let wholeModuleFlags = ["-wmo", "-disable-batch-mode", "-num-threads", "2", "-no-emit-module-separately-wmo"]"#,
+        #"let wholeModuleFlags = ["-wmo", "-disable-batch-mode", "-no-emit-module-separately-wmo"]"#,
+        #"let oneObject = ["-num-threads", "2", "-Xfrontend", "-enable-single-module-llvm-emission"]"#,
         #"let skippedWork = ["-index-ignore-system-modules", "-Xfrontend", "-disable-llvm-verify"]"#,
-        #"let wholeModules = SwiftSetting.unsafeFlags(wholeModuleFlags + skippedWork, .when(configuration: .debug))"#,
+        #"let wholeModules = SwiftSetting.unsafeFlags(wholeModuleFlags + oneObject + skippedWork, .when(configuration: .debug))"#,
         #"let unoptimized = SwiftSetting.unsafeFlags(["-Onone"])"#,
+        #"let optimized = SwiftSetting.unsafeFlags(["-O"], .when(configuration: .debug))"#,
         #"let testFlags = SwiftSetting.unsafeFlags(["-Xfrontend", "-gnone", "-no-emit-module-separately-wmo"])"#,
         #"let noAccessChecks = SwiftSetting.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))"#,
         #"let eagerMoves = SwiftSetting.unsafeFlags(["-Xfrontend", "-enable-lexical-lifetimes=false"])"#,
@@ -169,6 +171,7 @@ import Testing
 
     static func effectFindings(_ file: SourceText) -> [Finding] {
         guard file.isProduct, pure.contains(file.target) else { return [] }
+        let effects = effects.filter(file.text.containsBytes)
         return file.code.enumerated().flatMap { index, line in
             var found = effects.filter(line.mentions)
             if file.path == handoverFile { found.removeAll { $0 == "Mutex<" } }
@@ -179,6 +182,7 @@ import Testing
     }
 
     static func unsafeFindings(_ file: SourceText) -> [Finding] {
+        guard file.text.containsBytes(of: "unsafe") else { return [] }
         let isAllowed = file.isProduct && unsafeModules.contains(file.target) || unsafeFiles.contains(file.path)
         var reasonEnds = -1
         return file.code.indices.compactMap { index in
@@ -204,7 +208,8 @@ import Testing
 
     static func shortcutFindings(_ file: SourceText) -> [Finding] {
         let shortcuts = ["try!", "as!", "fatalError(", "@testable", "unsafeFlags", "Ounchecked"]
-        let unfinished = ["TODO", "FIXME", "XXX", "HACK"]
+            .filter(file.text.containsBytes)
+        let unfinished = ["TODO", "FIXME", "XXX", "HACK"].filter(file.text.containsBytes)
         return file.lines.indices.flatMap { index in
             // The manifest passes compiler flags as string literals, so its literals are searched too.
             let isManifest = file.path == "Package.swift"
@@ -219,7 +224,7 @@ import Testing
         guard !file.isProduct else { return [] }
         let never = [".disabled(", "withKnownIssue", "XCTSkip"]
         let waiting = [".sleep(", "usleep(", "nanosleep(", "sleep("]
-        let forbidden = never + (realTimeTargets.contains(file.target) ? [] : waiting)
+        let forbidden = (never + (realTimeTargets.contains(file.target) ? [] : waiting)).filter(file.text.containsBytes)
         return file.code.enumerated().compactMap { index, line in
             guard let found = forbidden.first(where: line.mentions) else { return nil }
             return Finding(file.path, line: index + 1, "\(found) in a test")

@@ -55,6 +55,7 @@ import Testing
 
     /// Returns for each line the only platform that compiles it, or `nil` if the conditions allow both.
     static func platforms(of file: SourceText) -> [Platform?] {
+        guard file.text.containsBytes(of: "#if") else { return file.code.map { _ in nil } }
         var branches: [(condition: String, platform: Platform?)] = []
         return file.code.map { line in
             let words = line.split(separator: " ")

@@ -1,4 +1,4 @@
-// Finds special bytes in text, eight bytes at a time.
+// Finds special bytes, mostly eight at a time.
 
 extension Array where Element == UInt8 {
     /// Returns the position of the first ASCII control character in `range`, or the end of the range.
@@ -15,6 +15,9 @@ extension Array where Element == UInt8 {
             return word | (word &- repeated(0x20)) | (word &+ repeated(1)) | quotes | backslashes
         }
     }
+
+    /// Returns the position of the last byte in `range` that is not zero.
+    package func lastNonzero(in range: Range<Int>) -> Int? { self[range].lastIndex { $0 != 0 } }
 
     /// - Parameter marks: sets the high bit of the first special byte in a little-endian word, and of no earlier byte.
     @inline(__always) private func first(in range: Range<Int>, marks: (UInt64) -> UInt64) -> Int {

@@ -69,7 +69,7 @@ extension Replica {
     /// Makes the leader's own proposals, which derive from the state just applied. A configuration is in force as soon
     /// as it is appended, so the connections follow at once.
     private mutating func leadCluster() {
-        if isLeader, state.membership.change.isSet { driveMembership() }
+        if state.membership.change.isSet, isLeader { driveMembership() }
         if isLeader, proposals.mayBeDue { proposeLeaderOperations() }
         processRaftOutput()
         if !peers.follows(configurationAt: raftPosition.configurationIndex) { followConfiguration() }

@@ -182,7 +182,9 @@ package struct Replica: Sendable {
 
     /// The deadline without those of Raft and of health checks.
     @inline(__always) func ownDeadline(clock: UInt64) -> UInt64 {
-        if !backlog.isEmpty && entryJob == nil || reads.hasAnswerable || logBackup?.awaitsDisk == false { return now }
+        if !backlog.isEmpty, entryJob == nil { return now }
+        if reads.hasAnswerable { return now }
+        if logBackup?.awaitsDisk == false { return now }
         var deadline = writes.nextDeadline
         deadline = min(deadline, reads.nextBarrierAt ?? .max)
         deadline = min(deadline, nextStateCheck)
@@ -192,8 +194,8 @@ package struct Replica: Sendable {
         if !snapshotTransfers.isIdle { deadline = min(deadline, snapshotTransfers.nextDeadline) }
         if transfers.count > 0 { deadline = min(deadline, transfers.nextAsk(after: now) ?? .max) }
         if keepAlives.count > 0 { deadline = min(deadline, keepAlives.nextDeadline(after: now)) }
-        if waitingCount > 0 || peers.hasNonMembers || logBackup.isSet { deadline = min(deadline, nextRequestCheck) }
-        return deadline
+        if waitingCount == 0, !peers.hasNonMembers, !logBackup.isSet { return deadline }
+        return min(deadline, nextRequestCheck)
     }
 
     // MARK: Inputs

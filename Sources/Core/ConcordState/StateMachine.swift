@@ -64,7 +64,8 @@ package struct StateMachine: Sendable {
 
     /// The number of nodes, excluding the root and the hidden node for its value.
     @inline(__always) package var nodesCount: UInt64 {
-        tree.nodes.count - (tree.uncountedNodes > 0 && tree.nodes.find(Tree.rootKey.bytes) != nil ? 2 : 1)
+        if tree.uncountedNodes > 0, tree.nodes.find(Tree.rootKey.bytes) != nil { return tree.nodes.count - 2 }
+        return tree.nodes.count - 1
     }
 
     /// The oldest revision whose events are all retained; `revision + 1` if all events have been evicted.

@@ -148,7 +148,9 @@ extension HTTPHeaders {
             let capitalized = zip([UInt8(ascii: "-")] + field.name, field.name).map { previous, byte in
                 previous == UInt8(ascii: "-") && (0x61...0x7A).contains(byte) ? byte - 0x20 : byte
             }
-            return capitalized + ": ".utf8 + Array(field.value) + "\r\n".utf8
+            var line: [UInt8] = capitalized + ": ".utf8
+            line += field.value
+            return line + "\r\n".utf8
         }
     }
 }

@@ -86,9 +86,9 @@ package struct PassedRequest: Sendable {
 
     /// The request for a member, still without `Concord-Machine`.
     func onward(anonymousToken: String?) -> MemberRequest {
-        let target =
-            Array(isConsul ? MachineHeader.consulPrefix.utf8 : "".utf8) + request.path
-            + (request.hasQuery ? "?".utf8 + Array(request.query) : [])
+        var target = isConsul ? Array(MachineHeader.consulPrefix.utf8) : []
+        target += request.path
+        if request.hasQuery { target += "?".utf8 + Array(request.query) }
         var onward = MemberRequest(
             method: request.method, target: target, headers: request.headers.endToEndLines, body: request.body)
         if isAnonymous { onward.add(token: anonymousToken) }

@@ -1,8 +1,11 @@
+import Foundation
+
 /// A Swift file split into code and comments. String literals belong to neither, so their contents are never mistaken
 /// for keywords.
 struct SourceText {
     /// The path from the repository root, such as `Sources/Core/ConcordRaft/Log/Entry.swift`.
     let path: String
+    let text: String
     let lines: [String]
     /// The lines with comments and literals blanked out.
     let code: [String]
@@ -11,6 +14,7 @@ struct SourceText {
 
     init(path: String, text: String) {
         self.path = path
+        self.text = text
         var lexer = SourceLexer(bytes: [UInt8](text.utf8))
         lexer.run()
         lines = SourceText.split([UInt8](text.utf8))
@@ -164,22 +168,7 @@ extension String {
     }
 
     /// Searches the UTF-8 bytes, which is much faster than `contains`, because that compares characters.
-    func containsBytes(of text: String) -> Bool {
-        let (bytes, wantedBytes) = (utf8, text.utf8)
-        let (all, wanted) = (bytes.span, wantedBytes.span)
-        guard !wanted.isEmpty else { return true }
-        let (first, lastStart) = (wanted[0], all.count - wanted.count)
-        var start = 0
-        while start <= lastStart {
-            if all[start] == first {
-                var matched = 1
-                while matched < wanted.count, all[start + matched] == wanted[matched] { matched += 1 }
-                if matched == wanted.count { return true }
-            }
-            start += 1
-        }
-        return false
-    }
+    func containsBytes(of text: String) -> Bool { text.isEmpty || Data(utf8).range(of: Data(text.utf8)) != nil }
 
     /// The identifiers and punctuation characters in a line of code.
     var tokens: [String] {

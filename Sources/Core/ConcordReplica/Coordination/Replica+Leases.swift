@@ -56,7 +56,7 @@ extension Replica {
     // MARK: The leader
 
     /// Whether this member is the leader and has started tracking lease deadlines in this term.
-    @inline(__always) var tracksLeases: Bool { isLeader && leaseExpiry.isTracking(in: raftStatus.term) }
+    @inline(__always) var tracksLeases: Bool { isLeader ? leaseExpiry.isTracking(in: raftStatus.term) : false }
 
     /// Starts tracking deadlines once the first entry of the term is applied. With jobs, that is spread over several
     /// turns. A lease cannot expire before its turn has come.
@@ -187,7 +187,10 @@ extension Replica {
     // MARK: Expiry
 
     @inline(__always) var mayHaveExpiries: Bool {
-        leaseExpiry.untilNext == 0 || summary.nextDeadline ?? .max <= raftPosition.clusterClock || state.isAccessEnabled
+        mutating get {
+            leaseExpiry.untilNext == 0 || summary.nextDeadline ?? .max <= raftPosition.clusterClock
+                || state.isAccessEnabled
+        }
     }
 
     /// Proposes the expiry of overdue leases, lock waits, messages and nodes, with at most one such entry in flight.

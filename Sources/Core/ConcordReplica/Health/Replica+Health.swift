@@ -9,7 +9,7 @@ import ConcordStorage
 extension Replica {
     private var instancesPerTurn: Int { min(start.appliedCommandsPerTurn, ReplicaLimits.checkedInstancesPerTurn) }
 
-    @inline(__always) var checksHealth: Bool { hasHealthMonitor || !probes.isIdle }
+    @inline(__always) var checksHealth: Bool { hasHealthMonitor ? true : !probes.isIdle }
 
     // MARK: Inputs
 

@@ -9,8 +9,10 @@ extension Replica {
     // MARK: Taking snapshots
 
     @inline(__always) var mayNeedSnapshot: Bool {
-        snapshots.logBytes >= start.snapshots.logBytes || snapshots.needsRepair
-            || !snapshotRequests.isEmpty || space.isFull
+        mutating get {
+            snapshots.logBytes >= start.snapshots.logBytes || snapshots.needsRepair
+                || !snapshotRequests.isEmpty || space.isFull
+        }
     }
 
     mutating func makeSnapshotIfDue() {

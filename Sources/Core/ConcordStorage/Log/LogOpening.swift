@@ -209,7 +209,7 @@ extension LogStore {
         init(sequence: UInt64, contents: [UInt8]) {
             self.sequence = sequence
             bytes = contents.count
-            let used = contents.lastIndex { $0 != 0 } ?? -1
+            let used = contents.lastNonzero(in: contents.indices) ?? -1
             end = (used + StorageLimits.blockBytes) / StorageLimits.blockBytes * StorageLimits.blockBytes
         }
     }

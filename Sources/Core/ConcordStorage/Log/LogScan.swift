@@ -1,3 +1,4 @@
+import ConcordBytes
 import ConcordRaft
 
 // Scans the segments of a log in order and distinguishes torn writes from damage.
@@ -342,6 +343,6 @@ struct LogScan {
     }
 
     private func isZero(_ bytes: [UInt8], blockAt offset: Int) -> Bool {
-        bytes[offset..<offset + StorageLimits.blockBytes].allSatisfy { $0 == 0 }
+        bytes.lastNonzero(in: offset..<offset + StorageLimits.blockBytes) == nil
     }
 }

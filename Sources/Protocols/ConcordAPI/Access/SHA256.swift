@@ -25,7 +25,10 @@ package struct SHA256: Sendable {
         var last = self
         let length = (0..<8).map { UInt8(truncatingIfNeeded: (count * 8) >> UInt64(56 - 8 * $0)) }
         last.update([0x80] + repeatElement(0, count: (55 - rest.count) & 63) + length)
-        return (0..<32).map { index in UInt8(truncatingIfNeeded: last.hash[index / 4] >> UInt32(24 - index % 4 * 8)) }
+        return (0..<32).map { (index: Int) in
+            let shift: Int = 24 - index % 4 * 8
+            return UInt8(truncatingIfNeeded: last.hash[index / 4] >> shift)
+        }
     }
 
     private static func compress(_ message: [UInt8], at start: Int, into hash: inout [UInt32]) {

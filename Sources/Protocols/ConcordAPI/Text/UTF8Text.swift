@@ -35,8 +35,9 @@ extension UTF8Text {
         var text = bytes
         let isBigEndian = bytes.starts(with: [0xFE, 0xFF]) || bytes.first == 0
         if bytes.count >= 2, isBigEndian || bytes.starts(with: [0xFF, 0xFE]) || bytes[1] == 0 {
-            let units = stride(from: 0, to: bytes.count - 1, by: 2).map {
-                UInt16(bytes[isBigEndian ? $0 : $0 + 1]) << 8 | UInt16(bytes[isBigEndian ? $0 + 1 : $0])
+            let units = stride(from: 0, to: bytes.count - 1, by: 2).map { position in
+                let unit: UInt16 = UInt16(bytes[position]) << 8 | UInt16(bytes[position + 1])
+                return isBigEndian ? unit : unit.byteSwapped
             }
             guard bytes.count % 2 == 0, let decoded = String(validating: units, as: UTF16.self) else { return nil }
             text = Array(decoded.utf8)

@@ -56,6 +56,6 @@ struct DigestCredentials {
             }
             for (index, word) in [a, b, c, d, e].enumerated() { hash[index] &+= word }
         }
-        return (0..<20).map { UInt8(truncatingIfNeeded: hash[$0 / 4] >> UInt32(24 - $0 % 4 * 8)) }
+        return hash.flatMap { word in [24, 16, 8, 0].map { UInt8(truncatingIfNeeded: word >> $0) } }
     }
 }

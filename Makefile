@@ -17,7 +17,7 @@ run: needs ## Runs a cluster of three until Ctrl-C. ARGS=--secure adds TLS and t
 	@swift run --skip-build concordd dev $(ARGS)
 
 test: needs ## Runs the deterministic tests, and a few of real processes. FILTER=NAME selects some.
-	@swift build --build-tests $(QUIETLY)
+	@swift build --product concordPackageTests $(QUIETLY)
 	@swift test --skip-build $(if $(FILTER),--filter '$(FILTER)')
 
 build: needs ## Builds the optimized programs in .build/release.

@@ -376,8 +376,7 @@ let package = Package(
                 "ConcordGateway", "ConcordReplica", "ConcordRaft", "ConcordModel", "ConcordBytes",
             ]),
         tests("ConcordTestKitTests", ["ConcordTestKit", "ConcordClient", "ConcordModel"]),
-        // They only run the tool. Without this dependency, it would compile last, beside an idle core.
-        tests("ConcordSmokeTests", ["ConcordLinux", "ConcordBytes", "ConcordTool"]),
+        tests("ConcordSmokeTests", ["ConcordLinux", "ConcordBytes", "concordd", "concord"]),
         tests("ConcordToolTests", ["ConcordTool", "ConcordScripted", "ConcordEndpoints"]),
         tests("ConcordCommandLineTests", ["ConcordCommandLine"]),
         tests(

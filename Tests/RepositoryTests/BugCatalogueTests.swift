@@ -61,6 +61,7 @@ import Testing
         var names: Set<String> = []
         let keywords = ["func", "struct", "class", "enum", "case"]
         for file in Repository.swift {
+            let keywords = keywords.filter(file.text.containsBytes)
             for line in file.lines where keywords.contains(where: line.containsBytes) {
                 // Test names are sentences in backticks.
                 let parts = line.split(separator: "`", omittingEmptySubsequences: false)

@@ -164,6 +164,7 @@ import Testing
     static func formatFindings(_ file: SourceText, formats: String) -> [Finding] {
         let modules: Set = ["ConcordModel", "ConcordRaft", "ConcordState", "ConcordStorage", "ConcordReplica"]
         guard modules.contains(file.target) || file.path.contains("Peer") else { return [] }
+        guard ["version", "magic"].contains(where: file.text.lowercased().containsBytes) else { return [] }
         let described = formats.split(separator: "\n")
         var scopes: [String?] = []
         var declared: String?
@@ -210,7 +211,9 @@ import Testing
             guard let program = programs.compactMap({ line.firstRange(of: $0) }).first else { return [Finding]() }
             let words = line[program.upperBound...].split { " `',;()[]|=".contains($0) }
             let flags = words.filter { $0.hasPrefix("--") && $0.count > 2 }.map { String($0.dropFirst(2)) }
-            let unknown = flags.filter { !source.contains("\"\($0)\"") && !source.contains("\"--\($0)") }
+            let unknown = flags.filter {
+                !source.containsBytes(of: "\"\($0)\"") && !source.containsBytes(of: "\"--\($0)")
+            }
             return unknown.map { Finding(path, line: index + 1, "no program knows --\($0)") }
         }
     }

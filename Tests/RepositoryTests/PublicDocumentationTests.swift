@@ -3,7 +3,7 @@ import Testing
 /// Checks that every public name has a documentation comment, including those that are public implicitly.
 @Suite struct PublicDocumentationTests {
     @Test func `every public name is documented`() {
-        expectNone(Repository.product.flatMap(Self.findings))
+        expectNone(Repository.product.filter { $0.text.containsBytes(of: "public") }.flatMap(Self.findings))
     }
 
     @Test func `undocumented declarations, enum cases and protocol requirements are flagged`() {

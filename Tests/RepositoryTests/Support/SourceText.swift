@@ -173,28 +173,25 @@ extension String {
     /// The identifiers and punctuation characters in a line of code.
     var tokens: [String] {
         var tokens: [String] = []
-        var name: [UInt8] = []
-        for byte in utf8 {
-            if byte.isPartOfName {
-                name.append(byte)
-                continue
+        let bytes = Array(utf8)
+        var start = 0
+        while start < bytes.count {
+            var end = start + 1
+            if bytes[start].isPartOfName {
+                while end < bytes.count, bytes[end].isPartOfName { end += 1 }
             }
-            if !name.isEmpty { tokens.append(String(decoding: name, as: UTF8.self)) }
-            name = []
-            if byte != UInt8(ascii: " ") { tokens.append(String(decoding: [byte], as: UTF8.self)) }
+            if bytes[start] != UInt8(ascii: " ") { tokens.append(String(decoding: bytes[start..<end], as: UTF8.self)) }
+            start = end
         }
-        if !name.isEmpty { tokens.append(String(decoding: name, as: UTF8.self)) }
         return tokens
     }
 }
 
 extension UInt8 {
-    var isPartOfName: Bool {
-        switch self {
-        case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),
-            UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "_"), 0x80...0xFF:
-            true
-        default: false
-        }
+    private static let nameBytes = (0...UInt8.max).map { byte in
+        let character = Character(Unicode.Scalar(byte))
+        return !character.isASCII || character.isLetter || character.isNumber || character == "_"
     }
+
+    var isPartOfName: Bool { Self.nameBytes[Int(self)] }
 }

@@ -134,9 +134,12 @@ final class QueryHub {
         guard blockedCount > 0 || !queue.isEmpty else { return }
         let end = gateway.environment.nanoseconds() + OverloadLimits.turnNanoseconds
         var mayWork: Bool { gateway.environment.nanoseconds() <= end }
-        if members != state.members.members || hadAccessControl != state.isAccessEnabled || gateway.member.isDiverged {
-            members = state.members.members
+        if hadAccessControl != state.isAccessEnabled {
             hadAccessControl = state.isAccessEnabled
+            index.all.forEach(forgetAnswer)
+        }
+        if members != state.members.members || gateway.member.isDiverged {
+            members = state.members.members
             index.all.forEach(invalidate)
         }
         while !scan(state) {
@@ -168,11 +171,15 @@ final class QueryHub {
         return isComplete
     }
 
-    private func invalidate(_ view: View) {
+    private func forgetAnswer(of view: View) {
         view.version += 1
         if let answer = view.answer.take(), answer.reply.response.body.count > OverloadLimits.outputBytesMax {
             gateway.discard(answer)
         }
+    }
+
+    private func invalidate(_ view: View) {
+        forgetAnswer(of: view)
         unblock(view) { _ in true }
         if view.isUnused { remove(view) }
     }

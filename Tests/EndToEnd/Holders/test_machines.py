@@ -160,7 +160,7 @@ class Streams(Case):
 
     def test_every_stream_obeys_signals_as_the_first_process(self):
         for name, number in zip(STREAMS, (SIGTERM, SIGINT, SIGTERM, SIGTERM, SIGTERM)):
-            container = Process(name, ['unshare', '--pid', '--fork', *self.words(name)])
+            container = Process(name, ['unshare', '--pid', '--fork', '--mount-proc', *self.words(name)])
             until(lambda container=container: container.out, f'{name} has begun')
             [pid] = [it for it in os.listdir('/proc') if it.isdigit() and status(it).get('PPid') == str(container.pid)]
             os.kill(int(pid), number)

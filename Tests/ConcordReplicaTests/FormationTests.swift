@@ -141,6 +141,9 @@ import Testing
         #expect(effects.halt == nil)
         #expect(effects.memberRecord?.clusterID == cluster)
         #expect(effects.memberRecord?.initialConfiguration == configuration)
+        #expect(member.status.clusterID == nil, "clients learn the id only once it is durable")
+        member.step(.memberRecordDurable)
+        #expect(member.status.clusterID == cluster)
     }
 
     @Test func `a configuration that does not match its cluster id is ignored`() {

@@ -29,7 +29,8 @@ extension Replica {
     @inline(never) private mutating func renew(_ gate: inout AccessGate) { gate = accessGate }
 
     @inline(__always) private func fill(_ status: inout StatusView, _ position: RaftPosition) {
-        status.clusterID = record.clusterID
+        // Clients remember the id, and after a crash a member may form another cluster than one it had not stored yet.
+        status.clusterID = isFormed ? record.clusterID : nil
         status.raftStatus = raftStatus
         if status.leaderClientURL != leaderClientURL { status.leaderClientURL = leaderClientURL }
         status.leaderlessCause = position.leaderlessCause

@@ -177,7 +177,9 @@ package final class ScriptedMember {
             position.commitIndex.rawValue, position.lastIndex.rawValue, replica.appliedIndex.rawValue,
             start.record.boot, replica.nextDeadline, replica.heardClusterClock,
         ]
-        guard shown == actual, status.clusterID == start.record.clusterID else {
+        let isForming =
+            status.clusterID == nil && inputs.contains { if case .memberRecordDurable = $0 { true } else { false } }
+        guard shown == actual, isForming || status.clusterID == start.record.clusterID else {
             throw Violation("\(name) shows \(shown), not \(actual)")
         }
         guard (2...20).contains(status.waitingRequests) else { return }

@@ -2,7 +2,7 @@
 from collections.abc import Iterator
 from typing import Any
 
-from compare_filters import expression
+from compare_filters import SELECTORS, expression
 from compare_requests import CHECKS, KEYS, SERVICES, SESSIONS, Dice, Request, State, escaped, present, query
 from launcher import LOOPBACK
 
@@ -157,7 +157,7 @@ class Catalog:
                        audits=[*node_audits(node), SESSIONS, KEYS])
 
     def filter(self, route: str) -> str | None:
-        return expression(self.dice, route) if self.dice.chance(0.3) else None
+        return expression(self.dice, route) if route in SELECTORS and self.dice.chance(0.3) else None
 
     def read(self, route: str, subject: str, **parameters: object) -> Request:
         parameters["node-meta"] = self.dice.maybe(0.05, "rack:1", "env:prod", "rack", ["rack:2", "env:prod"])

@@ -18,7 +18,7 @@ def below(prefix: str, selectors: Selectors) -> Selectors:
 
 SELECTORS = {
     "agent/services": SERVICE, "agent/checks": CHECK,
-    "catalog/services": NODE, "catalog/nodes": NODE, "catalog/node/": SERVICE,
+    "catalog/nodes": NODE, "catalog/node/": SERVICE,
     "catalog/service/": below("Service", INSTANCE) | {"Node": NODE["Node"], "ServiceName": SERVICE["Service"]},
     "health/service/": below("Node.", NODE) | below("Service.", SERVICE) | below("Checks.", CHECK),
     "health/checks/": CHECK, "health/node/": CHECK, "health/state/": CHECK,

@@ -55,6 +55,7 @@ ALLOWED = [
     ("A check's output is stored only when its status changes.", None),
     ("Unknown fields in a body are ignored. Consul refuses most of them.", None),
     ("`cached` and `near` are ignored.", None),
+    ("`catalog/services` applies its filter, as later releases of Consul do. This one ignores it.", None),
     ("Filters with `matches` are refused, as are node-wide checks and the other features that are left out.", None),
 ]
 PATTERN = re.compile("|".join(f"(?:{pattern})" for _, pattern in ALLOWED if pattern))

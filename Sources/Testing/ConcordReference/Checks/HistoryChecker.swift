@@ -20,6 +20,8 @@ package struct HistoryChecker {
     private let leaderMoves: [ClosedRange<Int>]
     /// The last entry that may have come from each call.
     private var lastEntries: [ObjectIdentifier: Int] = [:]
+    /// The calls that each command may have come from, for those that are yet to be replayed.
+    private var laterCandidates: ArraySlice<[APICall]> = []
 
     package init(checking history: APIHistory) {
         self.history = history
@@ -31,6 +33,7 @@ package struct HistoryChecker {
         for (index, entry) in zip(1..., history.log) {
             for case .call(let candidates, _) in entry.commands.map(\.action) {
                 for call in candidates where index <= call.ended.index { lastEntries[ObjectIdentifier(call)] = index }
+                laterCandidates.append(candidates.filter { $0.sent.index < index })
             }
         }
         for entry in history.log where problems.isEmpty { replay(entry) }
@@ -142,7 +145,9 @@ package struct HistoryChecker {
     /// and of those the one whose chances end first.
     private mutating func execute(oneOf candidates: [APICall], operation: Int) {
         let index = versions.count
-        let trials = candidates.filter { $0.execution == nil && $0.sent.index < index }.map { call in
+        var open = laterCandidates.removeFirst().filter { $0.execution == nil }
+        if open.count > 1 { open.removeAll(where: isNeededLater) }
+        let trials = open.map { call in
             var (model, retries) = (model, retries)
             let reply = retries.serve(call.request, operation: operation, on: &model)
             return (rank: rank(of: call, for: reply), call: call, reply: reply, model: model, retries: retries)
@@ -155,6 +160,11 @@ package struct HistoryChecker {
         best.call.execution = (index, best.reply)
         model = best.model
         retries = best.retries
+    }
+
+    /// Whether a later command can have come from no other call.
+    private func isNeededLater(_ call: APICall) -> Bool {
+        laterCandidates.contains { $0.filter { $0.execution == nil }.elementsEqual([call], by: ===) }
     }
 
     /// - Returns: 0 if the response is this reply, 1 if it leaves the outcome open, and 2 if it contradicts the reply.

@@ -41,9 +41,9 @@ struct Healing {
     var writes = 0
     /// Whether all members that a pending membership change may need were healed. If so, the change must complete.
     var includesAll = false
-    /// When a healed member last got a part of a snapshot, or older entries, from a leader whose disk was left slow.
-    var slowChunkAt: UInt64?
-    /// How far that leader has read its log back.
+    /// From when the promised time counts, if a leader outside the quorum was left with a slow disk or a slow clock.
+    var delayedUntil: UInt64 = 0
+    /// How far a leader with a slow disk has read its log back.
     var slowlyRead = LogIndex.zero
 }
 
@@ -180,18 +180,32 @@ extension ClusterSimulation {
         setRate(of: member, &random)
         if member.isUp, member.diskIsBusy { member.clock.setRate(990_000 + random.below(20_001), now: now) }
         if member.isUp { rescheduleTick(of: member) }
+        if member.isLeader, plan.classes.contains(.wildDrift) { allowForClock(of: member) }
         for other in members where other !== member {
             if random.chance(percent: 50) { network.cut(from: member.position, to: other.position) }
             if random.chance(percent: 50) { network.cut(from: other.position, to: member.position) }
         }
     }
 
+    private func delayPromise(until time: UInt64) {
+        guard let healing else { return }
+        self.healing?.delayedUntil = max(healing.delayedUntil, time)
+    }
+
+    /// A cut-off leader keeps the followers that still hear it until its margin has passed on its own clock.
+    private func allowForClock(of leader: SimulatedMember) {
+        let margin = RaftLimits.marginTimeoutsMax * 250
+        let end = leader.clock.time(ofMilliseconds: leader.clock.milliseconds(now) + margin)
+        if end > now + margin * 1000 { delayPromise(until: end - margin * 1000) }
+    }
+
+    /// No leader can commit before its follower has caught up, so the bound counts from the last part.
     func noteSnapshotChunk(at member: SimulatedMember) {
         guard healing?.quorum.contains(member.position) == true,
             members.contains(where: { $0.diskDelay.until == .max && $0.isLeader })
         else { return }
         traceEvent("\(member.name) gets a part of a snapshot from a slow disk")
-        healing?.slowChunkAt = now
+        delayPromise(until: now)
     }
 
     /// Only a read that gets further counts.
@@ -201,16 +215,14 @@ extension ClusterSimulation {
         else { return }
         traceEvent("\(member.name) reads entries up to \(last.rawValue) from a slow disk")
         self.healing?.slowlyRead = last
-        self.healing?.slowChunkAt = now
+        delayPromise(until: now)
     }
 
     private func isolateOthers() {
         guard let healing else { return }
         if healing.writes == 0 {
-            // No leader can commit before its follower has caught up, so the bound counts from the last part.
-            if let due = healing.slowChunkAt.map({ $0 + ClusterSimulation.promiseMicroseconds }), due > now {
-                return events.schedule(.stage(.restCutOff), at: due)
-            }
+            let due = healing.delayedUntil + ClusterSimulation.promiseMicroseconds
+            if due > now { return events.schedule(.stage(.restCutOff), at: due) }
             return problem("no write was committed within ten election timeouts of healing a quorum: \(raftStatuses)")
         }
         self.healing?.stage = .restCutOff

@@ -78,27 +78,16 @@ package import ConcordBytes
         touched.append(stream)
     }
 
-    /// Returns the next message of a stream if it is complete. The last one takes the stream's buffer with it.
+    /// Returns the next message of a stream if it is complete.
     package func takeMessage(of stream: GRPCStream, bytesMax: Int) throws(GRPCStatus) -> SharedBytes? {
-        guard stream.input.count >= 5 else { return nil }
-        guard stream.input[0] == 0 else { throw GRPCStatus(.unimplemented, "grpc: compression is not supported") }
-        let length = (1...4).reduce(0) { $0 << 8 | Int(stream.input[$1]) }
-        guard length <= bytesMax else {
-            throw GRPCStatus(.resourceExhausted, "grpc: received message larger than max (\(length) vs. \(bytesMax))")
-        }
-        guard stream.input.count >= 5 + length else { return nil }
-        inputBytes -= 5 + length
-        guard stream.input.count == 5 + length else {
-            stream.input.consume(5)
-            return SharedBytes(stream.input.take(length))
-        }
-        let input = exchange(&stream.input, with: ByteQueue())
-        return SharedBytes(input.storage, in: input.head + 5..<input.storage.count)
+        let before = stream.input.count
+        defer { inputBytes -= before - stream.input.count }
+        return try stream.input.takeMessage(bytesMax: bytesMax)
     }
 
     package func discardInput(of stream: GRPCStream) {
         inputBytes -= stream.input.count
-        stream.input = ByteQueue()
+        stream.input = MessageBuffer()
     }
 
     private func stream(_ id: Int32) -> GRPCStream? {
@@ -121,7 +110,7 @@ package import ConcordBytes
             return stream.headerBytes <= headerBytesMax
         case CONCORD_HTTP2_HEAD_END: stream.hasHead = true
         case CONCORD_HTTP2_DATA:
-            unsafe stream.input.storage.append(contentsOf: value)
+            unsafe stream.input.append(value)
             inputBytes += value.count
         case CONCORD_HTTP2_END: stream.hasInputEnded = true
         case CONCORD_HTTP2_CLOSED:

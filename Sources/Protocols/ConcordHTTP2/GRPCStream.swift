@@ -49,7 +49,7 @@ package final class GRPCStream {
     package var responder: (any GRPCResponder)?
 
     let id: Int32
-    var input = ByteQueue()
+    var input = MessageBuffer()
     var headerBytes = 0
     var hasHead = false
     var isPost = false

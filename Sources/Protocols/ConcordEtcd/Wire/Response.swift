@@ -49,8 +49,9 @@ struct Response: Sendable {
         Response.overheadBytes + max(bytes.count, min(size, 16 << 20)) + itemsCount * MemoryLayout<EtcdEvent>.stride / 2
     }
 
-    /// Its place in a queue, and the header and spare room of its buffer.
-    private static let overheadBytes = 256
+    /// Its place in a queue, and the header and spare room of its buffer. A queue grows by doubling, and the allocator
+    /// keeps its outgrown buffers for a while, so a place can take four times its size.
+    private static var overheadBytes: Int { 4 * MemoryLayout<Response>.stride + 128 }
 
     // MARK: Fields
 

@@ -132,15 +132,17 @@ extension Replica {
             return true
         }
         if leaseExpiry.awaitsEntry(forAnyOf: keepAlive.leases, committed: raftPosition.commitIndex) { return false }
-        let checked = zip(keepAlive.leases, refusals(of: keepAlive, for: keepAlive.leases))
-        let uncovered = keepAlive.renews ? checked.filter { $1 == nil && needsProlonging($0) }.map(\.0) : []
+        let refused = refusals(of: keepAlive, for: keepAlive.leases)
+        let terms = zip(keepAlive.leases, refused).map { $1 == nil ? self.terms(of: $0) : nil }
+        let checked = zip(keepAlive.leases, terms)
+        let uncovered = keepAlive.renews ? checked.filter { needsProlonging($0, $1) }.map(\.0) : []
         guard uncovered.isEmpty else {
             leaseExpiry.prolong(uncovered)
             // This turn has made its proposals already, so another must follow at once.
             writes.retry(at: now)
             return false
         }
-        let renewals = checked.map { $1 ?? renew($0, keepAlive.renews) }
+        let renewals = refused.indices.map { refused[$0] ?? renew(keepAlive.leases[$0], terms[$0], keepAlive.renews) }
         if let member {
             send(.keepAliveResponse(id: id, renewals, state.revision, state.epoch), to: member)
         } else {
@@ -150,8 +152,10 @@ extension Replica {
     }
 
     /// As a mutating method, this reads the state in place.
-    private mutating func needsProlonging(_ lease: LeaseID) -> Bool {
-        guard !lease.isHidden, let terms = state.leaseTerms(lease), terms.isRenewable else { return false }
+    private mutating func terms(of lease: LeaseID) -> LeaseTerms? { state.leaseTerms(lease) }
+
+    private mutating func needsProlonging(_ lease: LeaseID, _ terms: LeaseTerms?) -> Bool {
+        guard !lease.isHidden, let terms, terms.isRenewable else { return false }
         let clock = raftPosition.clusterClock
         return !terms.coversRenewal(at: clock, featureLevel: state.featureLevel)
             && !leaseExpiry.isProlonged(lease, at: clock)
@@ -166,8 +170,8 @@ extension Replica {
         }
     }
 
-    private mutating func renew(_ lease: LeaseID, _ renews: Bool) -> LeaseRenewal {
-        guard let terms = state.leaseTerms(lease) else {
+    private mutating func renew(_ lease: LeaseID, _ terms: LeaseTerms?, _ renews: Bool) -> LeaseRenewal {
+        guard let terms else {
             return LeaseRenewal(lease: lease, status: lease.rawValue <= state.revision.rawValue ? .expired : .notFound)
         }
         let remaining = leaseExpiry.remaining(lease) ?? terms.ttlMilliseconds

@@ -117,7 +117,8 @@ extension OrderedIndex {
     package func count(from lower: [UInt8], before upper: [UInt8], limit: UInt64 = .max) -> UInt64 {
         guard ByteOrder.compare(lower, lower.count, upper, upper.count) < 0 else { return 0 }
         var total: UInt64 = 0
-        branches.visitLeaves(from: lower, before: upper) { slot, lower, upper in
+        // Capturing `self` would copy the whole index for each leaf.
+        branches.visitLeaves(from: lower, before: upper) { [leaves] slot, lower, upper in
             total += leaves.read(slot) { leaf in
                 let first = lower.map { leaf.search($0, $0.count).position } ?? 0
                 let end = upper.map { leaf.search($0, $0.count).position } ?? leaf.count

@@ -35,6 +35,8 @@ struct ServiceIndex: Sendable {
     /// Finds an instance by its Consul node and its service id or one of its checks. The key is `prefix(of:on:)` followed
     /// by the instance's key, which starts at the position.
     private(set) var parts = OrderedIndex<OwnedRecord>()
+    /// All nodes below the services' prefix, also those of a restored image that are no instances.
+    private(set) var nodesCount = 0
     private(set) var checksCount = 0
     /// The instances that came through an agent, or whose machine is silent.
     private(set) var machineInstancesCount = 0
@@ -61,6 +63,7 @@ struct ServiceIndex: Sendable {
     /// - Returns: its hidden leases.
     @discardableResult
     mutating func count(_ body: Body, by step: Int) -> [LeaseID] {
+        if body.bytes.prefix(body.keyCount).starts(with: ServiceInstanceKey.root) { nodesCount += step }
         guard let summary = InstanceSummary(body) else { return [] }
         count(summary, of: Array(body.bytes[summary.service]) + [Key.separator], by: step)
         var leases: [LeaseID] = []

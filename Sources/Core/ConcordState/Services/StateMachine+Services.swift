@@ -283,8 +283,5 @@ extension Operation {
 
 extension Tree {
     /// The number of instances of all services.
-    var instancesCount: UInt64 {
-        let (lower, upper) = Tree.range(below: Key(Array(ServiceInstanceKey.root.dropLast())))
-        return nodes.count(from: lower, before: upper)
-    }
+    var instancesCount: UInt64 { UInt64(services.nodesCount) }
 }

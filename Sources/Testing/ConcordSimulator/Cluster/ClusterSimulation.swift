@@ -136,6 +136,14 @@ package final class ClusterSimulation {
         self.init(plan: SimulationPlan(seed: seed))
     }
 
+    deinit {
+        // Pending work refers to the member that holds it.
+        for member in members {
+            member.deferredEvents = []
+            member.waiting = [:]
+        }
+    }
+
     /// The number of answers that clients recorded.
     package var operationsCount: Int {
         registers.calls.count + (library?.requestsCount ?? 0) + etcd.calls.count + consul.calls.count

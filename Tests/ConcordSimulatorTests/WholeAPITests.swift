@@ -3,6 +3,10 @@ import Testing
 
 /// Runs whose clients speak the HTTP API and ZooKeeper's protocol.
 @Suite(.optimized) struct WholeAPITests {
+    @Test func `the doctor answers a connection beyond the limit`() {
+        #expect(SeedResult.run(SimulationPlan(seed: 4_000_003_769)).problems == [])
+    }
+
     @Test func `a batch names the routes and outcomes that it has missed`() {
         var summary = SwarmSummary()
         summary.add(SeedResult.run(SimulationPlan(seed: SeedKind.api.seeds.lowerBound + 3)))

@@ -132,7 +132,8 @@ package final class HTTPConversation: Conversation {
 extension APIRequest {
     fileprivate mutating func expectRefusal(for flaw: Conversation.Flaw) {
         let isProbe = ["/livez", "/readyz"].contains(template)
-        let isUrgent = isProbe || template == "/metrics" || template.hasSuffix("keepalive")
+        let isMonitoring = ["/metrics", "/v1/doctor", "/v1/activity"].contains(template)
+        let isUrgent = isProbe || isMonitoring || template.hasSuffix("keepalive")
         guard !isFatal, flaw == .isOneTooMany || !isProbe else { return }
         isFatal = true
         guard flaw == .lacksTLS || !isUrgent else { return }

@@ -1,6 +1,7 @@
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordState
 import ConcordStorage
 import Testing
 
@@ -51,7 +52,7 @@ import Testing
     @Test func `a transfer response with the wrong sender or id is ignored`() throws {
         let (cluster, old) = settled()
         let asker = (old + 2) % 3
-        cluster.request(1, at: asker, timeout: 5000, .transferLeadership(to: nil))
+        cluster.request(1, at: asker, timeout: 5000, .transferLeadership(to: nil), as: .local)
         var question: UInt64?
         for (_, message) in cluster.replicas[asker].takeEffects().messages {
             if case .transferRequest(let id, _) = message { question = id }
@@ -84,5 +85,20 @@ import Testing
             cluster.pass(5)
             #expect(leads(cluster, target))
         }
+    }
+
+    @Test func `a member that has not heard of the first token refuses a transfer without one`() {
+        let cluster = LeaseHarness()
+        let (leader, asker) = (cluster.leader, cluster.follower)
+        cluster.unreachable = [asker]
+        let digest = [UInt8](repeating: 1, count: 32)
+        let first = Operation.access(.initialize(id: Array("first".utf8), digest: digest, .closed))
+        cluster.request(1, at: leader, .write(first, .none), as: .local)
+        cluster.pass(5)
+        #expect([leader, asker].map { cluster.replicas[$0].state.isAccessEnabled } == [true, false])
+        cluster.unreachable = []
+        cluster.request(2, at: asker, .transferLeadership(to: nil))
+        cluster.pass(500)
+        #expect(cluster.reply(to: 2)?.failure == .denied(.unauthenticated) && leads(cluster, leader))
     }
 }

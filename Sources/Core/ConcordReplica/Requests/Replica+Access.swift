@@ -82,10 +82,9 @@ extension Replica {
         case .write(let operation, let retry, let tokens):
             admit(operation, retry, tokens, of: request, deadline: deadline, isCurrent: isCurrent)
         case .transferLeadership(let target):
-            // A transfer is not logged, so nothing checks it a second time.
-            if !isCurrent, state.isAccessEnabled || isTooEarly(for: request.principal) {
-                return postpone(request, deadline: deadline)
-            }
+            // A transfer is not logged, so nothing checks it a second time, and this member may not know yet that
+            // access control is on.
+            guard isCurrent || request.principal.kind == .local else { return postpone(request, deadline: deadline) }
             if let denial = accessGate.denial(of: Right(.cluster, .write), to: request.principal) {
                 return reply(request.id, .failed(.denied(denial)))
             }

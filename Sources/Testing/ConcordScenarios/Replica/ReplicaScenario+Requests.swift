@@ -46,7 +46,7 @@ extension ReplicaScenario {
         var calls = (questions(lease) + [put()]).map { cluster.send($0, to: member, timeout: timeout) }
         try cluster.settle()
         let gauges = member.replica.gauges
-        try expect([gauges.writes, gauges.reads, gauges.keepAlives, gauges.peers.count], [1, 5, 1, 0], "the gauges")
+        try expect([gauges.writes, gauges.reads, gauges.keepAlives, gauges.peers.count], [1, 6, 1, 0], "the gauges")
         let abandoned = try sendSingly(questions(lease), to: member)
         member.inputs += abandoned.map { .abandon($0.id) }
         // The tables are searched before the next input of another kind, or at the end of the turn.

@@ -14,4 +14,9 @@ import Testing
     @Test func `members whose disks have hung do not defer to a rival that is gone`() {
         #expect(SeedResult.run(SimulationPlan(seed: 897)).problems == [])
     }
+
+    @Test(arguments: [13_000_002_949, 13_000_003_650] as [UInt64])
+    func `a hang of the first write does not prolong a split vote`(seed: UInt64) {
+        #expect(SeedResult.run(SimulationPlan(seed: seed)).problems == [])
+    }
 }

@@ -55,7 +55,8 @@ package struct Raft: Sendable {
         precondition(
             log.lastTerm <= restored.hardState.term,
             "the log has a higher term than the hard state, so a vote may have been lost")
-        persistence = PersistenceTracker(durableIndex: log.lastIndex)
+        persistence = PersistenceTracker(
+            durableIndex: log.lastIndex, startupWriteMilliseconds: restored.startupWriteMilliseconds)
         commitIndex = restored.base.position.index
         deliveredIndex = restored.base.position.index
         clock = ClusterClock(log)

@@ -47,6 +47,8 @@ package struct RestoredLog: Sendable {
     package var released: LogPosition
     /// All durable entries after `released`, without gaps. They include the entry at `base` unless it was compacted.
     package var entries: [Entry]
+    /// How long the disk took at startup for two syncs, which a vote needs too.
+    package var startupWriteMilliseconds: UInt64?
 
     package init(hardState: HardState, base: SnapshotMetadata, released: LogPosition, entries: [Entry]) {
         self.hardState = hardState

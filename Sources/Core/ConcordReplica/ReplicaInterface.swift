@@ -337,6 +337,8 @@ package struct ReplicaStart: Sendable {
     /// The highest feature level this member allows the cluster to reach; at most `featureLevel`.
     package var advertisedFeatureLevel: UInt16
     package var raft: RaftSettings
+    /// See `RestoredLog.startupWriteMilliseconds`.
+    package var startupWriteMilliseconds: UInt64?
     /// A turn stops applying entries after this many commands.
     package var appliedCommandsPerTurn: Int
     /// An entry or read with more work than that on this many records becomes a `ReplicaJob`. With `nil`, there are

@@ -110,7 +110,8 @@ extension Server {
         var directory = try reading(configuration) { () throws(StorageError) in
             try DataDirectory.open(
                 disk, newMember: MemberID(SystemRandom.uint128()), name: configuration.name,
-                payloadBytes: StorageLimits.startupPayloadBytes, verified: verified)
+                payloadBytes: StorageLimits.startupPayloadBytes, verified: verified,
+                clock: SystemClock.monotonicMilliseconds)
         }
         directory.member.reserveSpare()
         for note in directory.recovered.notes { log.warning("recovered", [("what", "\(note)")]) }

@@ -30,11 +30,14 @@ struct PersistenceTracker: Sendable {
     private var lastUntimed = WriteSequence.zero
     /// Set while the disk may just have hung once: the average before that, and the last write that had to wait for it.
     private var outlier: (usualMilliseconds: UInt64, through: WriteSequence)?
+    /// Stands in for the average when the first write is judged.
+    private let startupWriteMilliseconds: UInt64?
 
     /// The average without a delay that no later write has confirmed yet.
     var usualWriteMilliseconds: UInt64 { outlier?.usualMilliseconds ?? writeMilliseconds }
 
-    init(durableIndex: LogIndex) {
+    init(durableIndex: LogIndex, startupWriteMilliseconds: UInt64?) {
+        self.startupWriteMilliseconds = startupWriteMilliseconds
         self.durableIndex = durableIndex
         firstUnwritten = durableIndex.next
     }
@@ -99,7 +102,8 @@ struct PersistenceTracker: Sendable {
         durableIndex = max(durableIndex, pending[count - 1].reach)
         if pending[0].sequence > lastUntimed {
             let taken = now - pending[0].issuedAt
-            if outlier != nil || taken > RaftLimits.diskOutlierMillisecondsMin, !isFirst { followOutlier(taken) }
+            if isFirst { writeMilliseconds = startupWriteMilliseconds ?? taken }
+            if outlier != nil || taken > RaftLimits.diskOutlierMillisecondsMin { followOutlier(taken) }
             writeMilliseconds = isFirst ? taken : (3 * writeMilliseconds + taken) / 4
         }
         pending.discardFirst(count)

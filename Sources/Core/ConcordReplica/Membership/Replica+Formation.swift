@@ -11,8 +11,9 @@ extension Replica {
             start.snapshot?.snapshot.header.base ?? SnapshotMetadata(position: .start, configuration: configuration)
         if start.snapshot == nil { state.configure(configuration.members.map(\.applied)) }
         noteStateChanged()
-        let restored = RestoredLog(
+        var restored = RestoredLog(
             hardState: start.hardState, base: base, released: start.released, entries: start.entries)
+        restored.startupWriteMilliseconds = start.startupWriteMilliseconds
         raft = Raft(id: record.id, settings: start.raft, restored: restored, seed: start.seed, now: now)
         isFormed = true
         start.snapshot = nil

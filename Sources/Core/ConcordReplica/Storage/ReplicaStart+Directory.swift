@@ -35,6 +35,7 @@ extension ReplicaStart {
             released: directory.recovered.released, entries: directory.recovered.entries, snapshot: snapshot,
             stateDivergence: directory.snapshots.stateDivergence, listed: listed, peerAddress: peerAddress,
             clientURL: clientURL, build: build, raft: RaftSettings(), seed: seed, now: now)
+        startupWriteMilliseconds = directory.recordWriteMilliseconds
     }
 
     /// A new member with an empty directory, at the addresses `NAME:2` and `http://NAME:1`, for clusters in memory.

@@ -12,6 +12,8 @@ package struct DataDirectory<Storage: Disk> {
     package var snapshots: SnapshotStore<Storage>
     /// The newest usable snapshot when the directory was opened. `recovered` continues from it.
     package var snapshot: StoredSnapshot?
+    /// How long it took to write the member record when the directory was opened.
+    package var recordWriteMilliseconds: UInt64
 
     /// Opens a directory and increments its boot counter, or initialises it if it has no member record.
     /// - Parameter id: 128 random bits, used only for a new member.
@@ -19,16 +21,20 @@ package struct DataDirectory<Storage: Disk> {
     /// - Parameter payloadBytes: if set, the recovered entries are evicted, except for this many bytes of those after
     ///   the snapshot. `LogStore.entries(from:)` reads them back.
     /// - Parameter verified: returns the snapshot in a file if the caller has verified it, which saves reading it again.
+    /// - Parameter clock: returns the monotonic time in milliseconds.
     package static func open(
         _ disk: Storage, newMember id: MemberID, name: String,
         segmentBytes: Int = StorageLimits.segmentBytesDefault, payloadBytes: Int? = nil,
-        verified: (_ file: String) -> StoredSnapshot? = { _ in nil }
+        verified: (_ file: String) -> StoredSnapshot? = { _ in nil }, clock: () -> UInt64 = { 0 }
     ) throws(StorageError) -> DataDirectory {
         guard var member = try MemberStore.open(disk) else {
             let (log, recovered) = try LogStore.open(disk, snapshot: nil, segmentBytes: segmentBytes)
             let (snapshots, _) = try SnapshotStore.open(disk)
+            let began = clock()
             let member = try MemberStore.create(disk, record: MemberRecord(id: id, name: name, boot: 1))
-            return DataDirectory(member: member, log: log, recovered: recovered, snapshots: snapshots)
+            return DataDirectory(
+                member: member, log: log, recovered: recovered, snapshots: snapshots,
+                recordWriteMilliseconds: clock() - began)
         }
         var (snapshots, notes) = try SnapshotStore.read(disk, verified: verified)
         if let cluster = member.record.clusterID { notes += snapshots.excludeSnapshots(notOf: cluster) }
@@ -39,9 +45,11 @@ package struct DataDirectory<Storage: Disk> {
             payloadBytes: payloadBytes)
         recovered.notes = notes + recovered.notes
         try snapshots.removeLeftovers()
+        let began = clock()
         try member.incrementBoot()
         return DataDirectory(
-            member: member, log: log, recovered: recovered, snapshots: snapshots, snapshot: snapshot)
+            member: member, log: log, recovered: recovered, snapshots: snapshots, snapshot: snapshot,
+            recordWriteMilliseconds: clock() - began)
     }
 }
 

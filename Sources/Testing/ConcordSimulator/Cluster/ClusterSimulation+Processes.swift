@@ -61,6 +61,9 @@ extension ClusterSimulation {
         start.raft = plan.raft
         start.appliedCommandsPerTurn = plan.appliedCommandsPerTurn
         start.jobThreshold = plan.jobThreshold
+        // Opening a simulated directory takes no time.
+        var random = SeededRandom(seed: start.seed)
+        start.startupWriteMilliseconds = (network.world?.microseconds(ofSyncs: 2, &random) ?? 0) / 1000
         let replica = Replica(start)
         if member.hasBitRot, replica.hasPossibleLogLoss { coverage.reached(.startWithLogLoss) }
         member.hasBitRot = replica.hasPossibleLogLoss

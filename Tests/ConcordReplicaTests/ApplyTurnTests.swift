@@ -80,4 +80,19 @@ import Testing
         cluster.pass(5)
         #expect(cluster.replicas[0].appliedIndex.rawValue - before == UInt64(1 + excess))
     }
+
+    @Test func `a crowd that gets its locks at once is answered over several turns`() {
+        let cluster = LeaseHarness(members: 1)
+        let (holder, waiter) = (cluster.grant(ttl: 9000), cluster.grant(ttl: 9000))
+        let requests = [holder, waiter].flatMap { lease in
+            (0..<300).map { cluster.acquire("/\($0)", lease, wait: 5000, at: 0) }
+        }
+        cluster.pass(5)
+        var counts: [Int] = []
+        cluster.scripted.afterTurn = { if !$1.replies.isEmpty { counts.append($1.replies.count) } }
+        _ = cluster.request(.write(.lease(.revoke(holder)), .none), at: 0)
+        cluster.settle()
+        #expect(counts == [1 + 128, 128, 44])
+        #expect(requests.allSatisfy { cluster.result($0)?.status == .lockGranted })
+    }
 }

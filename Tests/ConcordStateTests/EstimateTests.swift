@@ -43,4 +43,15 @@ import Testing
         #expect(verdicts.filter { $0[1] } == [[true, true]])
         #expect(verdicts.count { $0[0] } <= 3)
     }
+
+    @Test func `deleting one of etcd's roles among many users is long work`() {
+        var machine = StateMachine()
+        _ = machine.apply(Command(operation: .raiseFeatureLevel(ModelLimits.featureLevel)))
+        let command = Command(operation: .etcd(.access(.deleteRole([1]))))
+        #expect(machine.estimatedWork(of: [command], limit: Self.limit) <= Self.limit)
+        for number in 0..<Self.limit {
+            _ = machine.apply(Command(operation: .etcd(.access(.addUser(Array("u\(number)".utf8), nil)))))
+        }
+        #expect(machine.estimatedWork(of: [command], limit: Self.limit) > Self.limit)
+    }
 }

@@ -100,4 +100,26 @@ import Testing
         harness.pass(10)
         #expect(next.isOpen && harness.reports == ["this member's watches have fallen too far behind"])
     }
+
+    @Test func `a crowd on one node is notified over several turns, and each before its next reply`() {
+        let clients = (0..<300).map { _ in harness.connect(at: harness.leader, timeout: 40_000) }
+        for client in clients { client.send(.read(.exists, "/a", watches: true)) }
+        harness.pass(10)
+        for client in clients { _ = client.takePackets() }
+        let frontEnd = harness.frontEnds[harness.leader]
+        var counts = [frontEnd.counters.notifications]
+        harness.scripted.afterTurn = { _, _ in
+            guard frontEnd.counters.notifications != counts.last else { return }
+            counts.append(frontEnd.counters.notifications)
+            if counts.count == 2 { clients[299].send(.ping) }
+            if counts.last == 300 { harness.workClock.nanosecondsPerLook = 0 }
+        }
+        harness.workClock.nanosecondsPerLook = 2_000_000
+        put("/a")
+        harness.pass(10)
+        #expect(counts.count > 2 && counts.last == 300)
+        let packets = clients.map { $0.takePackets().map(\.summary) }
+        #expect(Set(packets.dropLast()) == [["event 1 /a"]])
+        #expect(packets[299] == ["event 1 /a", "reply 2"])
+    }
 }

@@ -11,7 +11,19 @@ import Testing
 
 /// A scripted cluster whose members can serve clients. The tests of each module add their shorthands in a subclass.
 class ServedCluster {
+    /// The time that passes within turns.
+    final class WorkClock {
+        var nanosecondsPerLook: UInt64 = 0
+        private var nanoseconds: UInt64 = 0
+
+        func look() -> UInt64 {
+            nanoseconds += nanosecondsPerLook
+            return nanoseconds
+        }
+    }
+
     let scripted: ScriptedCluster
+    let workClock = WorkClock()
     /// The position of the first leader, until a test notes another.
     var leader = 0
     private var readers: [ObjectIdentifier: ScriptedHTTPClient] = [:]
@@ -32,7 +44,7 @@ class ServedCluster {
         scripted = ScriptedCluster(now: 0)
         var random = SeededRandom(seed: 1)
         let environment = Gateway.Environment(
-            nanoseconds: { [weak scripted] in (scripted?.now ?? 0) * 1_000_000 },
+            nanoseconds: { [weak scripted, workClock] in (scripted?.now ?? 0) * 1_000_000 + workClock.look() },
             randomBytes: { (0..<$0).map { _ in UInt8(random.below(256)) } })
         let names = (1...count).map { "m\($0)" }
         for (number, name) in names.enumerated() {

@@ -59,6 +59,7 @@ extension Replica {
 
     /// Applies committed entries and answers their writes. Polls wake afterwards, once for all of the turn's changes.
     private mutating func advanceState() {
+        if lockWaits.isSettling { settlePostponedClaims() }
         if !backlog.isEmpty { applyBacklog() }
         let hasChanged = exchange(&followedStateVersion, with: stateVersion) != stateVersion
         if hasChanged { followHiddenLeases() }

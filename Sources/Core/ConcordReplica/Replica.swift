@@ -183,7 +183,7 @@ package struct Replica: Sendable {
     /// The deadline without those of Raft and of health checks.
     @inline(__always) func ownDeadline(clock: UInt64) -> UInt64 {
         if !backlog.isEmpty, entryJob == nil { return now }
-        if reads.hasAnswerable { return now }
+        if reads.hasAnswerable || lockWaits.hasPostponed { return now }
         if logBackup?.awaitsDisk == false { return now }
         var deadline = writes.nextDeadline
         deadline = min(deadline, reads.nextBarrierAt ?? .max)

@@ -28,6 +28,8 @@ package enum ReplicaLimits {
     package static let itemBytes = 256
     /// The longest list of effects, commands or reads whose storage is kept for the next turn.
     static let keptEffectsMax = 4096
+    /// The lock claims whose waiters a turn answers. Each takes a response and a system call.
+    static let settledClaimsPerTurn = 128
     /// The server's `ReplicaStart.jobThreshold`: five times `appliedCommandsPerTurn`.
     package static let jobThreshold = 5000
     /// The maximum number of read jobs in flight. Each keeps a copy of the state, and competes with the loop for a core.

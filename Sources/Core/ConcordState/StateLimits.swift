@@ -53,6 +53,8 @@ package enum StateLimits {
     package static let comparedBytesPerStep = 256
     package static let scannedBytesPerStep = 8
     package static let parsedBytesPerStep = 2
+    /// The bytes that one step adds to an answer without sharing them with the state.
+    static let heldBytesPerStep = 20
     /// An instance, a lease, a lock or a topic takes this many more steps than a node, because its answer has more parts.
     static let extraStepsPerView = 30
     /// A key or a document of this size takes as long to remove or rewrite as one more record.

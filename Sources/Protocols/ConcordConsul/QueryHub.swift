@@ -164,7 +164,12 @@ final class QueryHub {
         guard scanned.revision != state.revision else { return true }
         let changes = state.consulChanges(after: scanned.revision, skipped: scanned.events, limit: settings.scanStride)
         var touched = changes == nil ? index.all : []
-        for key in changes?.keys ?? [] { index.forEach(holding: key) { touched.append($0) } }
+        for key in changes?.keys ?? [] {
+            index.forEach(holding: key) {
+                touched.append($0)
+                return true
+            }
+        }
         touched.forEach(invalidate)
         let isComplete = changes?.isComplete ?? true
         scanned = isComplete ? (state.revision, 0) : (scanned.revision, scanned.events + settings.scanStride)

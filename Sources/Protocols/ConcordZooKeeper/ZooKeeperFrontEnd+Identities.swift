@@ -11,7 +11,11 @@ extension ZooKeeperFrontEnd {
     func owner(of channel: Channel) -> Principal { gateway.caller(channel.certificate, onPort: "zookeeper") }
 
     func caller(_ connection: ZooKeeperConnection, _ state: StateMachine) -> ZNodeCaller {
-        state.caller(connection.principal, connection.identities, clock: gateway.member.access.clock)
+        guard state.isAccessEnabled else {
+            return ZNodeCaller(identity: .unrestricted, identities: connection.identities)
+        }
+        return ZNodeCaller(
+            identity: gateway.identify(connection.principal, in: state), identities: connection.identities)
     }
 
     /// Runs after the read barrier of the connect request, so that a token that was just created counts.

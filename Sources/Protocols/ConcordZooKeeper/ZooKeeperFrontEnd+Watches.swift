@@ -6,37 +6,46 @@ import ConcordState
 // Notifications. All watches of a member share one cursor into the replicated history.
 
 extension ZooKeeperFrontEnd {
-    private enum EventType: Int32 {
-        case created = 1
-        case deleted = 2
-        case dataChanged = 3
-        case childrenChanged = 4
-    }
-
     func notifyWatchers(_ state: StateMachine) {
         readChanges(state)
         var work = 0
         let end = nanoseconds + ZooKeeperLimits.stepNanoseconds
         while changes.canAnnounce, work < ZooKeeperLimits.notificationsPerTurn,
-            work == 0 || gateway.environment.nanoseconds() <= end, let change = changes.next()
+            work == 0 || gateway.environment.nanoseconds() <= end
         {
-            let type: EventType = change.kind == .created ? .created : change.kind == .deleted ? .deleted : .dataChanged
-            let watchers = watches.fire(type == .deleted ? .all : [.data, .persistent, .recursive], on: change.key)
-            notify(watchers, type, change.key, at: change.revision, ifReadableUnder: change.acl, state)
-            work += 1 + watchers.count
-            guard type != .dataChanged, let parent = change.key.parent else { continue }
-            let listers = watches.fire([.children, .persistent], on: parent)
-            guard !listers.isEmpty else { continue }
-            let acl = changes.deletedACL(of: parent) ?? state.znode(parent)?.acl ?? .open
-            notify(listers, .childrenChanged, parent, at: change.revision, ifReadableUnder: acl, state)
-            work += listers.count
+            if announcements.isEmpty, let change = changes.next() { fireWatches(for: change, state) }
+            work += 1
+            guard !announcements.isEmpty else { continue }
+            let watchers = announcements[0].watchers.prefix(ZooKeeperLimits.notificationsPerStride)
+            notify(watchers, of: announcements[0], state)
+            work += watchers.count
+            announcements[0].watchers.removeFirst(watchers.count)
+            if announcements[0].watchers.isEmpty { announcements.removeFirst() }
         }
     }
 
+    private func fireWatches(for change: ZNodeChange, _ state: StateMachine) {
+        func fire(_ modes: WatchModes, _ kind: Announcement.Kind, on key: Key, acl: @autoclosure () -> ACL) {
+            let watchers = watches.fire(modes, on: key)
+            guard !watchers.isEmpty else { return }
+            announcements.append(
+                Announcement(
+                    kind: kind, key: key, revision: change.revision, acl: acl(), watchers: watchers.sorted()[...]))
+        }
+        let type: Announcement.Kind =
+            change.kind == .created ? .created : change.kind == .deleted ? .deleted : .dataChanged
+        fire(type == .deleted ? .all : [.data, .persistent, .recursive], type, on: change.key, acl: change.acl)
+        guard type != .dataChanged, let parent = change.key.parent else { return }
+        fire(
+            [.children, .persistent], .childrenChanged, on: parent,
+            acl: changes.deletedACL(of: parent) ?? state.znode(parent)?.acl ?? .open)
+    }
+
     private func readChanges(_ state: StateMachine) {
-        guard watches.count > 0 else { return changes.skip(to: state.revision) }
+        guard watches.count > 0 || !announcements.isEmpty else { return changes.skip(to: state.revision) }
         guard outageReason != nil || !changes.read(state) else { return }
         changes.skip(to: state.revision)
+        announcements = []
         // Clients set their watches again when they reconnect, and then learn what has changed.
         for connection in connectionsBySlot.elements where connection.attachment != nil {
             refuse(connection, outageReason ?? "this member's watches have fallen too far behind")
@@ -59,7 +68,7 @@ extension ZooKeeperFrontEnd {
                 continue
             }
             let stat = state.znode(key)?.stat
-            let (mode, missed): (WatchModes, EventType?) =
+            let (mode, missed): (WatchModes, Announcement.Kind?) =
                 switch kind {
                 case .data: (.data, stat.map { $0.valueRevision > zxid ? .dataChanged : nil } ?? .deleted)
                 case .exists: (.data, stat == nil ? nil : .created)
@@ -77,22 +86,21 @@ extension ZooKeeperFrontEnd {
         return rest
     }
 
-    private func notify(
-        _ watchers: Set<UInt64>, _ type: EventType, _ key: Key, at revision: Revision, ifReadableUnder acl: ACL,
-        _ state: StateMachine
-    ) {
-        for watcher in watchers.sorted() {
+    private func notify(_ watchers: ArraySlice<UInt64>, of event: Announcement, _ state: StateMachine) {
+        let (key, acl) = (event.key, event.acl)
+        for watcher in watchers {
             guard let connection = connections[watcher], connection.isOpen else { continue }
             let caller = caller(connection, state)
             if !state.allows(caller, .read, on: key) {
                 refuse(connection, "the client has lost the right to read what it watches")
             } else if state.grants(acl, .read, on: key, to: caller) {
-                send(type, key, at: revision, to: connection)
+                send(event.kind, key, at: event.revision, to: connection)
             }
         }
     }
 
-    private func send(_ type: EventType, _ key: Key, at revision: Revision, to connection: ZooKeeperConnection) {
+    private func send(_ type: Announcement.Kind, _ key: Key, at revision: Revision, to connection: ZooKeeperConnection)
+    {
         if gateway.exceedsResponseBytes, connection.unsentBytes > ZooKeeperLimits.slowOutputBytes {
             return gateway.dropSlowReader(connection.channel)
         }

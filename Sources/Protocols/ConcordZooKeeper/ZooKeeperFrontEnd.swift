@@ -32,6 +32,8 @@ package final class ZooKeeperFrontEnd: FrontEnd {
     var watches = WatchTable()
     /// No request is served while there are any.
     let changes: ChangeQueue
+    /// What is left to send of the last change that was taken from `changes`, which is not empty until then.
+    var announcements: [Announcement] = []
     /// The connections whose sessions are to be renewed at the end of `advance`.
     var renewals: [ZooKeeperConnection] = []
     /// What is left of `ZooKeeperLimits.workPerTurn`.

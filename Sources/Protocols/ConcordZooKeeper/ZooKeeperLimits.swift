@@ -30,8 +30,10 @@ package enum ZooKeeperLimits {
     static let watchBytes = 192
     /// The changes that may wait for their watches to fire. A snapshot can bring more.
     static let unannouncedChangesMax = 2_000_000
-    /// The watches that one step of a turn fires. The watchers of one change are never split across steps.
+    /// The watches that one step of a turn fires.
     static let notificationsPerTurn = 20_000
+    /// The watchers that are notified between two looks at the clock.
+    static let notificationsPerStride = 32
     /// The time that a step may spend on notifications, and again on requests. A turn has two steps.
     static let stepNanoseconds: UInt64 = 3_000_000
     /// The work of one step of a turn, in units of a plain read. It takes about 2 ms. A read that needs more goes to

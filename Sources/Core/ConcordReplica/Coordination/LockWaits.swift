@@ -15,6 +15,12 @@ struct LockWaitingRequest: Sendable {
 struct LockWaits: Sendable {
     private var waiters: [LockClaim: [LockWaitingRequest]] = [:]
     private var claims: [RequestID: LockClaim] = [:]
+    /// The claims that have been settled in this turn, and those that must wait for a later one.
+    private var settledCount = 0
+    private var postponed: ArraySlice<LockClaim> = []
+
+    var isSettling: Bool { settledCount > 0 || hasPostponed }
+    var hasPostponed: Bool { !postponed.isEmpty }
 
     /// The number of waiting requests.
     var count: Int { claims.count }
@@ -26,6 +32,22 @@ struct LockWaits: Sendable {
     var heldRequests: [RequestID] { waiters.values.joined().map(\.request) + claims.keys }
 
     func contains(_ claim: LockClaim) -> Bool { waiters[claim] != nil }
+
+    /// Returns whether this turn has time to settle another claim. If not, `beginTurn` returns it later.
+    mutating func takeTurn(for claim: LockClaim) -> Bool {
+        settledCount += 1
+        guard settledCount > ReplicaLimits.settledClaimsPerTurn else { return true }
+        postponed.append(claim)
+        return false
+    }
+
+    /// - Returns: the oldest postponed claims.
+    mutating func beginTurn() -> ArraySlice<LockClaim> {
+        settledCount = 0
+        let due = postponed.prefix(ReplicaLimits.settledClaimsPerTurn)
+        postponed = due.count < postponed.count && count > 0 ? postponed.dropFirst(due.count) : []
+        return due
+    }
 
     mutating func append(_ waiting: LockWaitingRequest, for claim: LockClaim) {
         waiters[claim, default: []].append(waiting)

@@ -33,6 +33,11 @@ extension Replica {
         for claim in lockWaits.sortedClaims { settle(claim) }
     }
 
+    /// Goes on with a crowd that one turn could not answer. As after a snapshot, it sees the state as it is now.
+    @inline(never) mutating func settlePostponedClaims() {
+        for claim in lockWaits.beginTurn() { settle(claim) }
+    }
+
     private mutating func settle(_ claim: LockClaim) {
         guard lockWaits.contains(claim) else { return }
         let result: ReplicaReply.Result
@@ -47,6 +52,7 @@ extension Replica {
             result = .outcome(
                 Outcome(revision: state.revision, verdict: .refused(Refusal(.leaseExpired, key: claim.lock))))
         }
+        guard lockWaits.takeTurn(for: claim) else { return }
         for waiting in lockWaits.remove(claim) {
             let denial = accessGate.denial(of: Right(.locks, .write, claim.lock), to: waiting.principal)
             reply(waiting.request, denial.map { .failed(.denied($0)) } ?? result)

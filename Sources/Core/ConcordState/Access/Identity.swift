@@ -3,7 +3,7 @@ package import ConcordModel
 /// A verified caller with its rights, as of one version of the tokens and roles. It needs no table to answer a check.
 package final class Identity: Sendable {
     /// Access control is off, or the caller uses the admin socket.
-    static let unrestricted = Identity(
+    package static let unrestricted = Identity(
         nil, roles: [CompiledRole(AccessRole(name: AccessRole.admin, rights: Right.all))], isUnrestricted: true)
 
     package let token: AccessToken?

@@ -24,7 +24,8 @@ enum OperationTarget {
     case settings([SettingValue])
     /// The containers and TTL nodes whose time is up.
     case dueNodes
-    case tokens
+    /// Tokens or roles, and perhaps every token.
+    case tokens(all: Bool)
     case etcd(EtcdOperation)
     /// The nodes whose keys start with these bytes.
     case deletedPrefix([UInt8])
@@ -86,10 +87,11 @@ extension Operation {
             }
             if checksCount > 0 { visit(.checks(checksCount)) }
         case .topic(let topic): visit(.topic(topic))
-        case .access: visit(.tokens)
+        case .access: visit(.tokens(all: false))
         case .expireNodes: visit(.dueNodes)
         case .zooKeeper(let operation): operation.forEachTarget(visit)
-        case .etcd(.access): visit(.tokens)
+        case .etcd(.access(.deleteRole)): visit(.tokens(all: true))
+        case .etcd(.access): visit(.tokens(all: false))
         case .etcd(let operation): visit(.etcd(operation))
         case .consul(let operation): operation.forEachTarget(visit)
         }

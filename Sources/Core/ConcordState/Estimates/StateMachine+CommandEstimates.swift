@@ -68,7 +68,9 @@ extension StateMachine {
             guard guards.records.count > 0 else { return }
             let (lower, upper) = Tree.range(below: key)
             estimate.changes += Int(guards.records.count(from: lower, before: upper))
-        case .lease, .holder, .tokens: estimate.changes += 1
+        case .lease, .holder: estimate.changes += 1
+        // A token is decoded and hashed twice, with the names of its roles.
+        case .tokens(let all): estimate.changes += 1 + (all ? 4 * Int(accessTable.tokens.count) : 0)
         case .health(let key):
             // Decoding the checks and updating the service's index cost about as much as the write.
             estimate.changes += 1

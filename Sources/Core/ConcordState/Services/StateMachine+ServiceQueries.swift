@@ -12,8 +12,10 @@ extension StateMachine {
         var cursor = tree.nodes.seek(prefix)
         while let record = tree.nodes.record(at: cursor), record.keyBytes.starts(with: prefix) {
             try budget.spend(StateLimits.stepsPerNode)
-            try budget.spendFromTurn(StateLimits.extraStepsPerView)
-            try budget.spendFromTurn(bytes: record.body.bytes.count)
+            // Each reader keeps its own copy until that is encoded, unless the answer comes from a job. So a turn copies
+            // no more than the megabyte with which a waiting response is charged.
+            let copySteps = record.body.bytes.count / StateLimits.heldBytesPerStep
+            try budget.spendFromTurn(max(copySteps, StateLimits.extraStepsPerView))
             tree.nodes.advance(&cursor)
             if let instance = registeredInstance(record) { found.append(instance) }
         }

@@ -9,6 +9,11 @@ package struct ZNodeCaller: Sendable {
     fileprivate let identity: Identity?
     fileprivate let identities: [ACLIdentity]
 
+    package init(identity: Identity?, identities: [ACLIdentity]) {
+        self.identity = identity
+        self.identities = identities
+    }
+
     package var isVerified: Bool { identity != nil }
 }
 

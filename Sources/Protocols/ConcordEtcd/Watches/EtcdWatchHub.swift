@@ -15,8 +15,8 @@ final class EtcdWatchHub {
         let through: UInt64
         /// The revision of the last event that was passed.
         var reached: UInt64
-        /// An event that has not reached all of `recipients` yet, and how many it has reached.
-        var delivery: (event: EtcdEvent, count: Int)?
+        /// An event that has not reached all of its watches yet, and the last one that it has reached.
+        var delivery: (event: EtcdEvent, last: EtcdWatch?)?
 
         init(_ state: StateMachine, from first: UInt64, through last: UInt64) {
             cursor = EtcdEventCursor(state, from: first, through: last)
@@ -48,7 +48,7 @@ final class EtcdWatchHub {
     private var lastSerial: UInt64 = 0
     private var index: RangeIndex<EtcdWatch>
     private var scan: Scan?
-    /// The watches whose range holds the key of the scan's `delivery`.
+    /// One stride of watches, because the index must not change during a search.
     private var recipients: [EtcdWatch] = []
     /// The current watches that have collected events, and the number of those.
     private var collecting: ArraySlice<EtcdWatch> = []
@@ -204,15 +204,19 @@ final class EtcdWatchHub {
     /// Gives the scan's next event to its watches, or to the next stride of them.
     /// - Returns: the work, in visits of a watch with a short key.
     private func distribute(_ scan: inout Scan) -> Int {
-        if scan.delivery == nil, let event = scan.next() {
-            index.forEach(holding: event.current.stored) { recipients.append($0) }
-            scan.delivery = (event, 0)
+        guard let (event, last) = scan.delivery.take() ?? scan.next().map({ ($0, nil) }) else { return 0 }
+        let keyWork = event.current.stored.count / StateLimits.comparedBytesPerStep
+        var work = 0
+        let isComplete = index.forEach(holding: event.current.stored, after: last) { watch in
+            guard work < budgets.scanStride else { return false }
+            recipients.append(watch)
+            work += watch.options.weight
+            return true
         }
-        guard let (event, first) = scan.delivery.take() else { return 0 }
-        let end = min(recipients.count, first + budgets.scanStride)
-        for watch in recipients[first..<end] where watch.stage == .current { give(event, to: watch) }
-        if end < recipients.count { scan.delivery = (event, end) } else { recipients.removeAll(keepingCapacity: true) }
-        return end - first + (1 + end - first) * (event.current.stored.count / StateLimits.comparedBytesPerStep)
+        for watch in recipients { give(event, to: watch) }
+        if !isComplete { scan.delivery = (event, recipients.last) }
+        recipients.removeAll(keepingCapacity: true)
+        return work + keyWork
     }
 
     private func give(_ event: EtcdEvent, to watch: EtcdWatch) {

@@ -54,7 +54,14 @@ package struct RangeIndex<Watch: RangeWatch> {
 
     package mutating func remove(_ watch: Watch) { root = remove(watch, from: root) }
 
-    package func forEach(holding key: Key, _ visit: (Watch) -> Void) { forEach(holding: key, below: root, visit) }
+    /// Visits the watches that hold a key in order, until `visit` returns false.
+    /// - Parameter last: where an earlier search has stopped. It need not be in the index any more.
+    /// - Returns: whether all were visited.
+    @discardableResult package func forEach(holding key: Key, after last: Watch? = nil, while visit: (Watch) -> Bool)
+        -> Bool
+    {
+        forEach(holding: key, after: last, below: root, visit)
+    }
 
     package var all: [Watch] {
         var all: [Watch] = []
@@ -73,14 +80,16 @@ package struct RangeIndex<Watch: RangeWatch> {
         return all
     }
 
-    private func forEach(holding key: Key, below start: Node?, _ visit: (Watch) -> Void) {
-        var next = start
+    private func forEach(holding key: Key, after last: Watch?, below start: Node?, _ visit: (Watch) -> Bool) -> Bool {
+        var (next, last) = (start, last)
         while let node = next, key < node.reach {
-            forEach(holding: key, below: node.left, visit)
-            guard node.watch.lower <= key else { return }
-            if key < node.watch.upper { visit(node.watch) }
             next = node.right
+            if let last, node.watch === last || node.precedes(last) { continue }
+            guard forEach(holding: key, after: last.take(), below: node.left, visit) else { return false }
+            guard node.watch.lower <= key else { break }
+            if key < node.watch.upper, !visit(node.watch) { return false }
         }
+        return true
     }
 
     private func split(_ node: Node?, at watch: Watch) -> (before: Node?, after: Node?) {

@@ -6,11 +6,19 @@ enum ZNodePath {
     static func isValid(_ path: [UInt8]) -> Bool {
         guard path.first == Key.separator else { return false }
         guard path.count > 1 else { return true }
-        let dot = UInt8(ascii: ".")
-        for name in path.dropFirst().split(separator: Key.separator, omittingEmptySubsequences: false) {
-            if name.count <= 2, name.allSatisfy({ $0 == dot }) { return false }
+        var (nameCount, hasOnlyDots, isPlain) = (0, true, true)
+        for position in 1...path.count {
+            let byte = position < path.count ? path[position] : Key.separator
+            if byte == Key.separator {
+                guard nameCount > 2 || !hasOnlyDots else { return false }
+                (nameCount, hasOnlyDots) = (0, true)
+            } else {
+                nameCount += 1
+                if byte != UInt8(ascii: ".") { hasOnlyDots = false }
+                if byte < 0x20 || byte >= 0x7F { isPlain = false }
+            }
         }
-        if path.allSatisfy({ (0x20..<0x7F).contains($0) }) { return true }
+        if isPlain { return true }
         // Java sees a character beyond U+FFFF as two surrogates, which ZooKeeper forbids.
         return String(validating: path, as: UTF8.self)?.unicodeScalars.allSatisfy { scalar in
             (0x20..<0x7F).contains(scalar.value) || (0xA0..<0xD800).contains(scalar.value)

@@ -23,6 +23,12 @@ package struct WatchedSubject: WatchEncoder {
 
     private var withValues: Bool { content == .events(withValues: true) }
 
+    /// Only watches of one subject share a table, and mostly their ids tell them apart.
+    package func hash(into hasher: inout Hasher) {
+        hasher.combine(id)
+        hasher.combine(progressMilliseconds)
+    }
+
     package static func parse(_ answer: QueryResult) -> State {
         switch answer {
         case .coordination(.lock(let view)): State(lock: view)

@@ -3,7 +3,7 @@ package import ConcordModel
 /// The subject and options of one watch, and its protocol's wire format. Equal encoders share their output.
 ///
 /// Every result is complete on its own, so that the output of several watches can be mixed on one channel.
-package protocol WatchEncoder: Equatable, Sendable {
+package protocol WatchEncoder: Hashable, Sendable {
     /// The state of a lock or a service, parsed once for all encoders that watch it.
     associatedtype State
 

@@ -37,7 +37,7 @@ package final class BatchBudget {
 }
 
 /// The streams that watch the same subject with the same options.
-final class WatchGroup<Encoder: WatchEncoder> {
+final class WatchGroup<Encoder: WatchEncoder>: Hashable {
     let encoder: Encoder
     let number: Int
     let slot: Int
@@ -65,12 +65,18 @@ final class WatchGroup<Encoder: WatchEncoder> {
 
     var sendsState: Bool { if case .state = content { true } else { false } }
 
-    func append(_ stream: WatchStream<Encoder>) { streams.append(stream) }
+    static func == (left: WatchGroup, right: WatchGroup) -> Bool { left.encoder == right.encoder }
+    func hash(into hasher: inout Hasher) { hasher.combine(encoder) }
+
+    func append(_ stream: WatchStream<Encoder>) {
+        stream.position = streams.count
+        streams.append(stream)
+    }
 
     func remove(_ stream: WatchStream<Encoder>) {
-        guard let position = streams.lastIndex(where: { $0 === stream }) else { return }
-        streams.swapAt(position, streams.count - 1)
-        streams.removeLast()
+        guard let position = stream.position.take(), let last = streams.popLast(), last !== stream else { return }
+        last.position = position
+        streams[position] = last
     }
 
     /// Returns the changes after `revision`. If they are too large for a turn, a job fills in the batch later.

@@ -21,7 +21,7 @@ package final class WatchHub<Encoder: WatchEncoder> {
     private(set) var watchers = SlotTable<Watcher<Encoder>>()
     var progress = WatchProgress()
     /// The groups for each subject. Watchers with different options (values, watch id) are in different groups.
-    private var groups: [WatchSubject: [WatchGroup<Encoder>]] = [:]
+    private var groups: [WatchSubject: Set<WatchGroup<Encoder>>] = [:]
     /// The number of groups ever made. They are served in that order, so that a simulation can be repeated.
     private var groupsCount = 0
     /// Watchers that may have events to send and have buffer space. A full one is requeued when it drains.
@@ -77,13 +77,12 @@ package final class WatchHub<Encoder: WatchEncoder> {
     }
 
     private func group(of encoder: Encoder) -> WatchGroup<Encoder> {
-        if let known = groups[encoder.subject]?.first(where: { $0.encoder == encoder }) { return known }
         groupsCount += 1
         let group = WatchGroup(
             encoder, number: groupsCount, slot: freeSlots.allocate(), revision: gateway.member.status.revision)
-        groups[encoder.subject, default: []].append(group)
-        slots.insert(group, at: group.slot)
-        return group
+        let (isNew, shared) = groups[encoder.subject, default: []].insert(group)
+        if isNew { slots.insert(group, at: group.slot) } else { freeSlots.release(group.slot) }
+        return shared
     }
 
     /// Wakes the watchers whose subjects changed in this turn. The others stay up to date without reading the history.
@@ -105,7 +104,7 @@ package final class WatchHub<Encoder: WatchEncoder> {
     /// Returns the groups of these subjects, or of all, unless they are too many for a turn.
     private func fewGroups(of subjects: Set<WatchSubject>?) -> [WatchGroup<Encoder>]? {
         var found: [WatchGroup<Encoder>] = []
-        func add(_ more: [WatchGroup<Encoder>]) -> Bool {
+        func add(_ more: Set<WatchGroup<Encoder>>) -> Bool {
             found += more.prefix(WatchLimits.groupsPerTurnMax + 1)
             return found.count <= WatchLimits.groupsPerTurnMax
         }
@@ -293,7 +292,7 @@ package final class WatchHub<Encoder: WatchEncoder> {
         guard group.streams.isEmpty, slots[group.slot] === group else { return }
         slots.remove(at: group.slot)
         freeSlots.release(group.slot)
-        groups[group.subject]?.removeAll { $0 === group }
+        groups[group.subject]?.remove(group)
         if groups[group.subject]?.isEmpty == true { groups[group.subject] = nil }
     }
 }

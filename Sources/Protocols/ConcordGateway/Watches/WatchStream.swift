@@ -18,6 +18,8 @@ final class WatchStream<Encoder: WatchEncoder> {
     }
 
     let group: WatchGroup<Encoder>
+    /// Where the group lists this stream; `nil` once it has left.
+    var position: Int?
     /// Like the group, the watcher holds this stream until the hub removes it.
     let watcher: Watcher<Encoder>
     /// All changes up to this revision have been written to the output buffer.

@@ -42,6 +42,8 @@ extension HTTPScenario {
             }
         }
 
+        func hash(into hasher: inout Hasher) { hasher.combine(name) }
+
         private func word(_ value: some CustomStringConvertible) -> [UInt8] { Array(value.description.utf8) }
 
         private func note<Output>(_ output: Output) -> Output {

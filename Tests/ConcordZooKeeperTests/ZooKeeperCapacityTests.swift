@@ -61,4 +61,17 @@ import Testing
         _ = harness.call(owner, ZooKeeperClient.Request(code: .closeSession))
         #expect(harness.state.ephemeralsCount == 0)
     }
+
+    @Test func `a multi of many paths waits for the worker, and keeps its place among the writes`() {
+        let client = harness.connect(at: harness.leader)
+        let paths = (0..<200).map { "/a/\($0)" + String(repeating: "x", count: 1000) }
+        harness.holdsJobs = true
+        client.send(.create("/a"), .set("/a", String(repeating: "v", count: 200_000)))
+        client.send(multi(paths.map { .create($0) }), .set(paths[199], "last"))
+        harness.pass(10)
+        #expect(client.takePackets().map(\.error) == [0, 0] && !harness.exists(paths[0]))
+        harness.holdsJobs = false
+        harness.pass(10)
+        #expect(client.takePackets().map(\.error) == [0, 0] && paths.allSatisfy(harness.exists))
+    }
 }

@@ -21,6 +21,15 @@ final class ZooKeeperConnection {
         var revision: Revision?
         /// The worker's reply to a large read.
         var reply: (packet: [UInt8], error: ZooKeeperError?)?
+        /// The steps of a large write, once the worker has checked them.
+        var resolved: [ZNodeStep]?
+
+        var isLargeWrite: Bool {
+            guard bytesCount > ZooKeeperLimits.inlineWriteBytesMax, case .write(let steps, _) = request else {
+                return false
+            }
+            return steps.reduce(bytesCount) { $0 - $1.valueCount } > ZooKeeperLimits.inlineWriteBytesMax
+        }
     }
 
     /// Unlike the channel's key, this is unique among all ports.

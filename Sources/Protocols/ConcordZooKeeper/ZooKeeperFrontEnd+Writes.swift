@@ -24,13 +24,12 @@ extension ZooKeeperFrontEnd {
                 write.requests.isEmpty || stepsCount + sent.count <= share, work < ModelLimits.extraWorkPerEntry,
                 admitRequest(at: index, of: connection)
             else { break }
-            var steps = sent.map { $0.resolved(in: context) }
-            var size = steps.reduce(0) { $0 + $1.bytesCount }
-            let stepsMax = context.hasExtensions ? ZNodeLimits.stepsPerMultiMax : ModelLimits.stepsPerCommandMax
-            if size > ZooKeeperLimits.stepsBytesMax || steps.count > stepsMax {
-                steps = [.fail(.badArguments)]
-                size = 0
+            if connection.queue[index].resolved == nil, connection.queue[index].isLargeWrite {
+                guard write.requests.isEmpty else { break }
+                return resolveOnWorker(sent, in: context, for: connection)
             }
+            let steps = connection.queue[index].resolved ?? context.resolve(sent)
+            let size = steps.reduce(0) { $0 + $1.bytesCount }
             if let caller, let result = refusal(of: steps, by: caller, state) {
                 guard write.requests.isEmpty else { break }
                 return refuseFirstWrite(of: connection, sent, result)
@@ -43,6 +42,7 @@ extension ZooKeeperFrontEnd {
                         position: position, isCheck: step.code == .check)
                 }
             }
+            connection.queue[index].resolved = nil
             write.requests.append(steps)
             work += steps.reduce(0) { $0 + $1.work }
             (stepsCount, bytesCount) = (stepsCount + sent.count, bytesCount + size)
@@ -50,6 +50,20 @@ extension ZooKeeperFrontEnd {
         workLeft -= stepsCount
         let cost = RequestCost(count: max(1, stepsCount), bytes: bytesCount)
         submit(.write(write), of: connection, count: write.requests.count, cost: cost, records)
+    }
+
+    private func resolveOnWorker(
+        _ sent: [WriteStep], in context: WriteStep.Context, for connection: ZooKeeperConnection
+    ) {
+        connection.isWaiting = true
+        gateway.offload {
+            context.resolve(sent)
+        } then: { [self] steps in
+            connection.isWaiting = false
+            guard connection.isOpen else { return }
+            connection.queue[connection.queue.startIndex].resolved = steps
+            schedule(connection)
+        }
     }
 
     /// Starts, resumes or closes the connection's session.

@@ -32,6 +32,8 @@ package enum ZooKeeperLimits {
     static let unannouncedChangesMax = 2_000_000
     /// The watches that one step of a turn fires.
     static let notificationsPerTurn = 20_000
+    /// The worker checks the paths and ACLs of a write that has more bytes than this besides its values.
+    static let inlineWriteBytesMax = 128 << 10
     /// The watchers that are notified between two looks at the clock.
     static let notificationsPerStride = 32
     /// The time that a step may spend on notifications, and again on requests. A turn has two steps.

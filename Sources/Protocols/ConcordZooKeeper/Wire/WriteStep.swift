@@ -10,6 +10,21 @@ struct WriteStep {
         let containerDelayMilliseconds: UInt64
         /// Whether the cluster has `ZNodeLimits.extensionsFeatureLevel`.
         let hasExtensions: Bool
+
+        /// Returns the steps of one request for the state machine, or one that fails if they exceed a limit.
+        func resolve(_ sent: [WriteStep]) -> [ZNodeStep] {
+            let stepsMax = hasExtensions ? ZNodeLimits.stepsPerMultiMax : ModelLimits.stepsPerCommandMax
+            var (steps, size) = ([ZNodeStep](), 0)
+            steps.reserveCapacity(sent.count)
+            for step in sent {
+                steps.append(step.resolved(in: self))
+                size += steps[steps.count - 1].bytesCount
+                guard size <= ZooKeeperLimits.stepsBytesMax, sent.count <= stepsMax else {
+                    return [.fail(.badArguments)]
+                }
+            }
+            return steps
+        }
     }
 
     private struct Entry: Hashable {
@@ -74,6 +89,7 @@ struct WriteStep {
         code == .create || code == .create2 || code == .createContainer || code == .createTTL
     }
 
+    var valueCount: Int { value?.count ?? 0 }
     var needsDiskSpace: Bool { code != .delete && code != .check }
 
     // MARK: Validation

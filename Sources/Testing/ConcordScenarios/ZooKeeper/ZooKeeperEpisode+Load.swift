@@ -144,9 +144,13 @@ extension ZooKeeperEpisode {
         try check()
         read(.getChildren, "/a", watches: true, on: staysWatched ? watcher : leaver)
         try check()
-        cluster.holdsJobs = true
+        cluster.holdsRequests = true
         leaver.watches = [:]
         write((1000..<5000).map { Write(.create, "/a/\($0)", mode: 1) }, on: link)
+        // The worker must first check so large a request.
+        try cluster.settle()
+        cluster.holdsJobs = true
+        cluster.holdsRequests = false
         try cluster.settle()
         ping(on: watcher)
         try cluster.settle()

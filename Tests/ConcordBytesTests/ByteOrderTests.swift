@@ -30,4 +30,14 @@ import Testing
             _ = ByteOrder.compare([1], 2, [1, 2], 2)
         }
     }
+
+    @Test func `the last position of a byte is that of a plain search`() {
+        var random = SeededRandom(seed: 1)
+        let alphabet: [UInt8] = [0, 1, 0x2E, 0x2F, 0x30, 0x7F, 0x80, 0xAF, 0xFF]
+        for round in 0..<2000 {
+            let bytes = (0..<40).map { _ in alphabet[Int(random.below(9))] }
+            let (byte, count) = (alphabet[round % 9], round % 41)
+            #expect(ByteOrder.lastIndex(of: byte, in: bytes, count) == bytes[..<count].lastIndex(of: byte))
+        }
+    }
 }

@@ -54,4 +54,15 @@ import Testing
         }
         #expect(machine.estimatedWork(of: [command], limit: Self.limit) > Self.limit)
     }
+
+    @Test func `few changes of long paths are long work, and too large to list`() {
+        let paths = (10..<40).map { String(repeating: "/d", count: 60) + String(repeating: "x", count: 1000) + "\($0)" }
+        let commands = paths.map { Command(operation: .put(PutOperation(key: Key(text: $0), value: []))) }
+        var machine = StateMachine()
+        #expect(machine.estimatedWork(of: commands, limit: Self.limit) > Self.limit)
+        for isListed in [true, false] {
+            for path in paths { machine.put(path, parents: true) }
+            #expect((machine.subjectsChanged(since: .zero) != nil) == isListed)
+        }
+    }
 }

@@ -39,6 +39,25 @@
         }
     }
 
+    /// Returns the last position of `byte` in `bytes[..<count]`.
+    @inlinable @inline(__always) package static func lastIndex(of byte: UInt8, in bytes: [UInt8], _ count: Int) -> Int?
+    {
+        let (ones, low): (UInt64, UInt64) = (0x0101_0101_0101_0101, 0x7F7F_7F7F_7F7F_7F7F)
+        var end = count
+        while end >= 8 {
+            let differences = word(bytes, from: end &- 8, count: end) ^ (ones &* UInt64(byte))
+            // Only a byte without differences has no high bit, and carries none from its lower bits.
+            let matches = ~(((differences & low) &+ low) | differences | low)
+            if matches != 0 { return end &- 1 &- matches.trailingZeroBitCount / 8 }
+            end &-= 8
+        }
+        while end > 0 {
+            end -= 1
+            if bytes[end] == byte { return end }
+        }
+        return nil
+    }
+
     /// Returns the length of the common prefix of `left[..<leftCount]` and `right[..<rightCount]`.
     @inlinable package static func commonPrefix(
         _ left: [UInt8], _ leftCount: Int, _ right: [UInt8], _ rightCount: Int

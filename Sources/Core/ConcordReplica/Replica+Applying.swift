@@ -113,7 +113,8 @@ extension Replica {
         defer { decoded.commands = [] }
         if estimate == .max { estimate = state.estimatedWork(of: decoded.commands, limit: limit) }
         let (work, steps) = (work(of: entry, decoded.commands, threshold: limit), limit * StateLimits.stepsPerNode)
-        guard estimate <= limit, let applied = work.run(turnSteps: steps) else {
+        // A write to a copy also copies the pages that it touches, and the search comes on top.
+        guard estimate <= limit / 3, let applied = work.run(turnSteps: steps) else {
             startJob(work)
             return nil
         }

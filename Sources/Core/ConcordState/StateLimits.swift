@@ -57,8 +57,10 @@ package enum StateLimits {
     static let heldBytesPerStep = 20
     /// An instance, a lease, a lock or a topic takes this many more steps than a node, because its answer has more parts.
     static let extraStepsPerView = 30
-    /// A key or a document of this size takes as long to remove or rewrite as one more record.
+    /// Copying or rewriting this many bytes takes as long as changing one more record.
     static let rewrittenBytesPerChange = 1024
+    /// The same for the key of a record that changes, which is also compared at each step of several searches.
+    static let keyBytesPerChange = 256
     /// `KnownCallers` has 1,024 slots of 24 bytes, which an entry that is tried on a copy may have to copy.
     static var knownCallersBits: UInt64 { 10 }
     /// A request with more checks gets one index for all roles of its caller.

@@ -18,6 +18,8 @@ package struct HistoryMark: Sendable {
 extension StateMachine {
     /// The maximum number of events scanned per call. Beyond it, a change is assumed, which costs a spurious wakeup.
     package static let scannedEventsMax = 2000
+    /// The same for the keys of the changed subjects, which include every ancestor.
+    private static let subjectBytesMax = 4 << 20
 
     /// The current end of the history.
     package var historyMark: HistoryMark {
@@ -138,12 +140,15 @@ extension StateMachine {
     package func subjectsChanged(since revision: Revision) -> Set<WatchSubject>? {
         guard revision.rawValue + 1 >= tree.history.floor else { return nil }
         guard tree.services.endangered.count == 0 || tree.services.panicSettingRevision <= revision else { return nil }
-        var subjects: Set<WatchSubject> = []
+        var (subjects, bytes) = (Set<WatchSubject>(), 0)
         var number = tree.history.firstNumber(after: revision.rawValue)
         guard tree.history.next - number <= UInt64(StateMachine.scannedEventsMax) else { return nil }
         while tree.history.events.contains(number) {
             let body = tree.history.events[number].body
-            if !Key.isFlat(body.bytes) { subjects.formUnion(WatchSubject.all(touchedBy: body.key)) }
+            let touched = Key.isFlat(body.bytes) ? [] : WatchSubject.all(touchedBy: body.key)
+            bytes += touched.count * body.keyCount
+            guard bytes <= StateMachine.subjectBytesMax else { return nil }
+            subjects.formUnion(touched)
             number += 1
         }
         return subjects

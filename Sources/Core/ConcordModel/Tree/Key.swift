@@ -46,7 +46,7 @@ import ConcordBytes
 
     /// Everything before the last `/`; `nil` for the root and for a key without `/`.
     package var parent: Key? {
-        guard let slash = storage[..<count].lastIndex(of: Key.separator) else { return nil }
+        guard let slash = ByteOrder.lastIndex(of: Key.separator, in: storage, count) else { return nil }
         return Key([UInt8](storage[..<slash]))
     }
 

@@ -50,7 +50,7 @@ extension StateMachine {
         switch target {
         case .node(let key, let valueBytes):
             let bodyBytes = estimate.bodyBytes ?? tree.nodes.record(key.storage, key.count)?.body.bytes.count ?? 0
-            estimate.changes += key.count / StateLimits.rewrittenBytesPerChange
+            estimate.changes += key.count / StateLimits.keyBytesPerChange
             // The new value counts too, because a later command of the entry may replace it.
             estimate.addEvents(1, bytes: valueBytes + Swift.max(bodyBytes, key.count))
         case .sequentialNode(let valueBytes): estimate.addEvents(1, bytes: valueBytes)
@@ -60,7 +60,7 @@ extension StateMachine {
             }
             let levels = key.bytes.count { $0 == Key.separator }
             estimate.addEvents(levels, bytes: levels * count)
-            estimate.changes += levels * count / StateLimits.rewrittenBytesPerChange
+            estimate.changes += levels * count / StateLimits.keyBytesPerChange
         case .descendants(let key, let batch):
             let (lower, upper) = Tree.range(below: key)
             addDeletions(from: lower, before: upper, batch: batch, to: &estimate)
@@ -112,6 +112,7 @@ extension StateMachine {
         case .dueNodes:
             let count = Swift.min(StateLimits.nodesPerExpiryMax, tree.deadlines.records.count)
             estimate.addEvents(Int(count), bytes: Int(count * (tree.bytes / tree.nodes.count)))
+            estimate.changes += tree.deadlines.keyBytes(ofFirst: count) / StateLimits.keyBytesPerChange
         }
     }
 
@@ -137,7 +138,7 @@ extension StateMachine {
         for _ in 0..<count {
             guard let body = tree.nodes.record(at: cursor)?.body else { return }
             estimate.addEvents(0, bytes: body.bytes.count)
-            estimate.changes += (body.hasLease ? 1 : 0) + body.keyCount / StateLimits.rewrittenBytesPerChange
+            estimate.changes += (body.hasLease ? 1 : 0) + body.keyCount / StateLimits.keyBytesPerChange
             tree.nodes.advance(&cursor)
         }
     }

@@ -30,6 +30,15 @@ struct NodeDeadlines: Sendable {
 
     var first: ExpiryRecord? { queue.record(at: queue.start) }
 
+    func keyBytes(ofFirst count: UInt64) -> Int {
+        var (cursor, bytes) = (queue.start, 0)
+        for _ in 0..<count {
+            bytes += queue.record(at: cursor)?.keyCount ?? 0
+            queue.advance(&cursor)
+        }
+        return bytes
+    }
+
     mutating func insert(_ record: DeadlineRecord) {
         digest &+= StateHash.digest(of: record)
         records.insert(record)

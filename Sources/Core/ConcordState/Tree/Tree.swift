@@ -41,13 +41,7 @@ struct Tree: Sendable {
 
     /// Returns the length of the parent key of `bytes[..<count]`; `nil` for the root, a flat key or a key without `/`.
     static func parentCount(of bytes: [UInt8], _ count: Int) -> Int? {
-        guard !Key.isFlat(bytes) else { return nil }
-        var position = count - 1
-        while position >= 0 {
-            if bytes[position] == Key.separator { return position }
-            position -= 1
-        }
-        return nil
+        Key.isFlat(bytes) ? nil : ByteOrder.lastIndex(of: Key.separator, in: bytes, count)
     }
 
     func exists(_ bytes: [UInt8], _ count: Int) -> Bool {

@@ -2,8 +2,10 @@ import ConcordBytes
 import ConcordEtcd
 import ConcordGateway
 import ConcordModel
+import ConcordReplica
 import ConcordScripted
 import ConcordSimulator
+import ConcordState
 import Testing
 
 @Suite struct EtcdStreamTests {
@@ -167,5 +169,33 @@ import Testing
         }
         #expect(counts.last == count)
         #expect(zip(counts.dropFirst(), counts).map(-).max() ?? 0 <= 2000)
+    }
+
+    @Test func `watches that the history overtakes fall behind over many turns, and later ones go on`() {
+        var budgets = EtcdBudgets()
+        budgets.scanStride = 2
+        let etcd = EtcdHarness(budgets: budgets)
+        etcd.apply(.changeSettings([SettingValue(.historyRevisionsMax, 1)]))
+        let connection = etcd.dial()
+        let future = Int64(etcd.state.etcdRevision + 7)
+        _ = connection.call(Self.watch, (0..<40).map { $0 < 10 ? creation { $0.with(3, "", future) } : creation() })
+        _ = etcd.exchange(connection)
+        etcd.workClock.nanosecondsPerLook = 2 * OverloadLimits.turnNanoseconds
+        let put = Operation.etcd(.transaction(EtcdTransaction(then: [.put(EtcdPut([1], []))])))
+        // The history moves on while the first event is being sent.
+        for _ in 0..<6 {
+            etcd.scripted.send(.write(put, .none), to: etcd.members[etcd.leader])
+            etcd.step(atMost: 4)
+        }
+        var count = 0
+        while count < 30, etcd.scripted.now < 2000 {
+            etcd.step()
+            count += messages(connection.read()).count
+        }
+        etcd.step(atMost: 15)
+        #expect(connection.read().isEmpty)
+        #expect(messages(etcd.exchange(connection)).count { $0.number(5, "compact_revision") > 0 } == 30)
+        etcd.apply(put)
+        #expect(messages(etcd.exchange(connection)).map(\.events.count) == Array(repeating: 1, count: 10))
     }
 }

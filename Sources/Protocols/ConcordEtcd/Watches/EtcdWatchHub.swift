@@ -90,7 +90,6 @@ final class EtcdWatchHub {
     }
 
     func add(_ watch: EtcdWatch, isCompacted: Bool, _ state: StateMachine) {
-
         register(watch)
         if isCompacted { return reportCompaction(to: watch, state) }
         if watch.next > state.etcdRevision + 1 { watch.stream.early.append(watch) }
@@ -166,7 +165,7 @@ final class EtcdWatchHub {
             if collecting.isEmpty || scan != nil && scan?.boundary == nil { scanNewEvents(state) }
             sendCollected(state)
         } while mayWork && (!isSettled || scanned < state.etcdRevision)
-        guard isSettled else { return }
+        guard isSettled, !isOvertaken(by: state) else { return }
         beginStep()
         while serveBehind(state), mayWork {}
         answerProgressRequests()
@@ -175,12 +174,26 @@ final class EtcdWatchHub {
     private func beginStep() { workEnd = gateway.environment.nanoseconds() + OverloadLimits.turnNanoseconds }
     private var mayWork: Bool { gateway.environment.nanoseconds() <= workEnd }
 
+    /// Whether the history has dropped the events that the next scan would begin with.
+    private func isOvertaken(by state: StateMachine) -> Bool {
+        scan == nil && scanned < state.etcdRevision && state.etcdEventsStart > scanned + 1
+    }
+
+    /// Takes one stride of the current watches.
+    /// - Returns: whether none is left.
+    private func letWatchesFallBehind() -> Bool {
+        var work = 0
+        while work < budgets.scanStride, let watch = index.first {
+            fallBehind(watch, from: scanned + 1)
+            work += watch.options.weight
+        }
+        return index.isEmpty
+    }
+
     private func scanNewEvents(_ state: StateMachine) {
         if scan == nil {
             guard scanned < state.etcdRevision else { return }
-            if state.etcdEventsStart > scanned + 1 {
-                for watch in index.takeAll() { fallBehind(watch, from: scanned + 1) }
-            }
+            if isOvertaken(by: state), !letWatchesFallBehind() { return }
             guard !index.isEmpty else { return scanned = state.etcdRevision }
             scan = Scan(state, from: scanned + 1, through: state.etcdRevision)
         }

@@ -46,6 +46,11 @@ package struct RangeIndex<Watch: RangeWatch> {
     package init(_ gateway: Gateway) { seed = gateway.randomNumber() }
 
     package var isEmpty: Bool { root == nil }
+    package var first: Watch? {
+        var node = root
+        while let left = node?.left { node = left }
+        return node?.watch
+    }
 
     package mutating func insert(_ watch: Watch) {
         let (before, after) = split(root, at: watch)
@@ -72,11 +77,6 @@ package struct RangeIndex<Watch: RangeWatch> {
             list(node.right)
         }
         list(root)
-        return all
-    }
-
-    package mutating func takeAll() -> [Watch] {
-        defer { root = nil }
         return all
     }
 

@@ -29,7 +29,7 @@ enum CoordinationReply: Equatable, Sendable {
 }
 
 /// Selects the instances to include in a service listing.
-struct InstanceFilter: Equatable, Sendable {
+struct InstanceFilter: Hashable, Sendable {
     var tag: [UInt8]?
     var zone: [UInt8]?
     var isDraining: Bool

@@ -23,10 +23,13 @@ package struct WatchedSubject: WatchEncoder {
 
     private var withValues: Bool { content == .events(withValues: true) }
 
-    /// Only watches of one subject share a table, and mostly their ids tell them apart.
+    /// Only watches of one subject share a table, so this takes only what may have many values there.
     package func hash(into hasher: inout Hasher) {
         hasher.combine(id)
         hasher.combine(progressMilliseconds)
+        guard case .service(_, let filter, let known) = reply else { return }
+        hasher.combine(filter)
+        hasher.combine(known)
     }
 
     package static func parse(_ answer: QueryResult) -> State {

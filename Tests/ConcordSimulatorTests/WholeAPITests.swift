@@ -1,7 +1,7 @@
 import ConcordSimulator
 import Testing
 
-/// Runs whose clients speak the HTTP API and ZooKeeper's protocol.
+/// Runs whose clients speak the members' protocols.
 @Suite(.optimized) struct WholeAPITests {
     @Test func `the doctor answers a connection beyond the limit`() {
         #expect(SeedResult.run(SimulationPlan(seed: 4_000_003_769)).problems == [])
@@ -12,5 +12,10 @@ import Testing
         summary.add(SeedResult.run(SimulationPlan(seed: SeedKind.api.seeds.lowerBound + 3)))
         #expect(!summary.gaps.contains("never: POST /v1/leases"))
         #expect(summary.gaps.contains("never: DELETE /v1/cluster/change"))
+    }
+
+    @Test(arguments: [2_000_000_362, 2_000_000_596] as [UInt64])
+    func `writes that wait for a feature level end with their timeout`(seed: UInt64) {
+        #expect(SeedResult.run(SimulationPlan(seed: seed)).problems == [])
     }
 }

@@ -49,7 +49,12 @@ extension ClusterSimulation {
             let gateway = port.gateway
             guard port.channels.isEmpty, gateway.admittedCount + gateway.queuedCount == 0, !gateway.isBusy,
                 !gateway.isWatching
-            else { return problem("\(member.name) still works for clients that have left") }
+            else {
+                return problem(
+                    "\(member.name) still works for clients that have left: \(port.channels.count) channels, "
+                        + "\(gateway.admittedCount) admitted, \(gateway.queuedCount) queued, watching: \(gateway.isWatching)"
+                )
+            }
             member.ingress?.record?.metrics = ScrapedMetrics(port.metrics)
         }
     }

@@ -105,10 +105,11 @@ extension ClusterSimulation {
         if seat.hasLeft || seat.client.hasFinished {
             for link in wire.links where link.seat === seat { reset(link) }
             seat.client.leave()
-            // The members get some time to come to rest.
+            // The members get some time to come to rest. A write that waits for its feature level outlasts its client.
+            let timeout = wire.hasFeatures ? 0 : OverloadLimits.callMilliseconds * 1000
             seat.isDone = seat.hasLeft
             seat.hasLeft = true
-            return wake(seat, at: now + 160_000)
+            return wake(seat, at: now + timeout + 160_000)
         }
         // The clients share their beats, so that their requests meet.
         let beat = mustServeSince != nil ? 60_000 : healing != nil ? 500_000 : max(plan.faultyMicroseconds / 50, 20_000)

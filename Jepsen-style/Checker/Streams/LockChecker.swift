@@ -20,7 +20,7 @@ package enum LockChecker {
             ) { $0.argument["lock"] ?? .null }
             for name in names {
                 let part = parts[name] ?? []
-                if let found = try FencedResource.violation(part.filter { $0.function == "fenced-write" }) {
+                if let found = try FencedWrites.violation(part.filter { $0.function == "fenced-write" }) {
                     return found
                 }
                 let lock = try LockHistory(part, guardedWrites: guardedWrites[name] ?? [], leases)
@@ -32,7 +32,7 @@ package enum LockChecker {
 }
 
 /// An external resource that remembers the highest token it has accepted.
-private enum FencedResource {
+private enum FencedWrites {
     static func violation(_ writes: [RecordedOperation]) throws(MalformedHistory) -> HistoryViolation? {
         var taken: [(operation: RecordedOperation, token: Int64)] = []
         for write in writes where write.isAcknowledged {

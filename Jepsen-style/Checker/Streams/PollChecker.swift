@@ -5,7 +5,7 @@ package enum PollChecker {
         .of { () throws(MalformedHistory) in
             let log = try WriteLog(operations)
             for operation in operations where operation.function == "poll" && operation.outcome == .ok {
-                let poll = try Poll(operation, log)
+                let poll = try RecordedPoll(operation, log)
                 if let found = try poll.late() { return found }
                 guard operation.result["nodes"] != nil else { continue }
                 let revision = try operation.requireRevision()
@@ -17,7 +17,7 @@ package enum PollChecker {
     }
 }
 
-private struct Poll {
+private struct RecordedPoll {
     private let operation: RecordedOperation
     private let log: WriteLog
     private let scope: WatchedPart

@@ -17,7 +17,7 @@ final class PollWorkload: Workload {
 
     func actor(_ index: Int) -> any WorkloadActor {
         let (base, horizon) = setting.withLock { $0 }
-        return index % 2 == 0 ? Poller(after: base, horizon: horizon) : NodeWriter()
+        return index % 2 == 0 ? PollingClient(after: base, horizon: horizon) : NodeWriter()
     }
 
     func check(_ history: History, limits: CheckLimits) -> Verdict {
@@ -27,7 +27,7 @@ final class PollWorkload: Workload {
     }
 }
 
-private final class Poller: WorkloadActor {
+private final class PollingClient: WorkloadActor {
     /// Only a change can end a poll with this wait before the client leaves.
     private static let longWaitMilliseconds = 60_000
     /// How long the client stays with a poll that has no reason to end, and with one that has.

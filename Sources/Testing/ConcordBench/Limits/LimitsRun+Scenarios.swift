@@ -3,8 +3,8 @@ import ConcordLoad
 // The scenarios of `limits`. Each checks that its work has really happened.
 
 /// Selects instances by their numbers, which spread them over nine zones and, independently, nine tags.
-private struct InstanceFilter {
-    static let all = (0..<100).map { InstanceFilter(zone: $0 % 10, tag: $0 / 10) }
+private struct InstanceSlice {
+    static let all = (0..<100).map { InstanceSlice(zone: $0 % 10, tag: $0 / 10) }
 
     /// From 1 to 9, or 0 for any.
     let zone: Int
@@ -30,7 +30,7 @@ private struct InstanceFilter {
     static func lists(of instances: Set<Int>) -> [[String]] {
         var lists = [[String]](repeating: [], count: all.count)
         for instance in instances.sorted() {
-            let own = InstanceFilter(of: instance)
+            let own = InstanceSlice(of: instance)
             for index in [0, own.zone, 10 * own.tag, 10 * own.tag + own.zone] { lists[index].append(id(instance)) }
         }
         return lists
@@ -42,12 +42,12 @@ extension LimitsRun {
 
     func instances() throws {
         let count = scaled(20_000)
-        let filters = InstanceFilter.all
+        let filters = InstanceSlice.all
         let leases = try client.grant(20, ttlSeconds: 3600)
-        let path = { "/v1/services/web/\(InstanceFilter.id($0))" }
+        let path = { "/v1/services/web/\(InstanceSlice.id($0))" }
         let lease = { (instance: Int) in leases[instance % leases.count] }
         func register(_ instance: Int) -> [UInt8] {
-            let own = InstanceFilter(of: instance)
+            let own = InstanceSlice(of: instance)
             let address = #""address":"10.0.\#(instance / 256).\#(instance % 256)","port":80"#
             let labels = #""zone":"z\#(own.zone)","tags":["http","t\#(own.tag)"],"metadata":{"version":"1.2.3"}"#
             return PatientClient.request(
@@ -60,7 +60,7 @@ extension LimitsRun {
         var seen = [[String]?](repeating: nil, count: watchers.count)
         func awaitLists() throws {
             let deadline = PatientClient.deadline
-            for (index, expected) in InstanceFilter.lists(of: listed).enumerated() {
+            for (index, expected) in InstanceSlice.lists(of: listed).enumerated() {
                 while seen[index] != expected {
                     let line = try watchers[index].next(until: deadline)
                     if line.values(of: "service") == ["web"] { seen[index] = line.values(of: "id") }
@@ -85,7 +85,7 @@ extension LimitsRun {
         func read(_ targets: [String], meanwhile: () throws -> Void = {}) throws {
             let bodies = try client.ask(targets.map { PatientClient.request("GET", $0) }, meanwhile: meanwhile)
             let found = bodies.map { $0.values(of: "id") + $0.values(of: "__meta_concord_instance") }
-            check(found.elementsEqual(InstanceFilter.lists(of: listed).prefix(targets.count)), "a list is wrong")
+            check(found.elementsEqual(InstanceSlice.lists(of: listed).prefix(targets.count)), "a list is wrong")
         }
         try phase("read with each filter") { try read(filters.map { $0.target() }) }
         try phase("export for Prometheus") { try read(["/v1/services?format=prometheus"]) }

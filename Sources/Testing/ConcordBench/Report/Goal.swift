@@ -58,7 +58,7 @@ package struct Goal: Encodable, Sendable {
 }
 
 /// A command's JSON document, with its goals and its command line as two more fields.
-private struct Report<Output: Encodable>: Encodable {
+private struct GoalReport<Output: Encodable>: Encodable {
     private enum CodingKeys: String, CodingKey {
         case goals, command
     }
@@ -77,7 +77,7 @@ private struct Report<Output: Encodable>: Encodable {
 extension Bench {
     /// Prints `output` as JSON or else `text`, together with the goals and the command line.
     func report(_ output: some Encodable, text: String, goals: [Goal]) {
-        if isJSON { return print(BenchJSON.text(of: Report(output: output, goals: goals))) }
+        if isJSON { return print(BenchJSON.text(of: GoalReport(output: output, goals: goals))) }
         print(text)
         if !goals.isEmpty { print("\n\(Goal.table(goals))") }
         print("Command: `\(Bench.commandLine)`")

@@ -27,4 +27,11 @@ import Testing
         #expect(isolation.adding(FaultConditions(down: [0])).promisedMembers(of: 3) == [1, 2])
         #expect(isolation.adding(FaultConditions(down: [1])).promisedMembers(of: 3) == [])
     }
+
+    @Test func `an impaired member may go on leading across a bridge, unlike a dead one`() {
+        let bridge = conditions(.bridge, of: 3)
+        #expect(bridge.adding(FaultConditions(impaired: [2])).promisedMembers(of: 3) == [0])
+        #expect(bridge.adding(FaultConditions(down: [2])).promisedMembers(of: 3) == [0, 1])
+        #expect(FaultConditions(impaired: [2]).promisedMembers(of: 3) == [0, 1])
+    }
 }

@@ -8,7 +8,7 @@ struct StalledDiskNemesis: Nemesis {
         let cluster = context.cluster
         let targets = cluster.targets(.any, &random)
         try cluster.begin(fault, on: targets)
-        var conditions = FaultConditions(down: fault == .slow ? [] : targets)
+        var conditions = FaultConditions(impaired: fault == .slow ? [] : targets)
         conditions.writeTime = .seconds(2)
         return InjectedFault(
             members: targets, description: "\(fault == .slow ? "slow" : "hanging") disk on \(cluster.names(targets))",
@@ -71,7 +71,7 @@ struct FullDiskNemesis: Nemesis {
         var fillers = 36
         return InjectedFault(
             members: targets, description: "full disk on \(cluster.names(targets))", duration: random.duration(3...6),
-            conditions: FaultConditions(down: targets),
+            conditions: FaultConditions(impaired: targets),
             sustain: {
                 Thread.sleep(forTimeInterval: 0.03)
                 guard fillers > 0, isExhausting || cluster.disks[targets[0]].hits(.full) == 0 else { return }
@@ -100,7 +100,7 @@ struct FailedSyncNemesis: Nemesis {
         try cluster.begin(.fail, on: targets)
         return InjectedFault(
             members: targets, description: "failing syncs on \(cluster.names(targets))",
-            duration: random.duration(1...3), conditions: FaultConditions(down: targets),
+            duration: random.duration(1...3), conditions: FaultConditions(impaired: targets),
             heal: {
                 cluster.hold(targets)
                 let failed = try cluster.end(.fail, on: targets)

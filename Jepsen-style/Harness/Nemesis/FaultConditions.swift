@@ -1,7 +1,9 @@
 /// The state in which a fault leaves the cluster, from which follows the progress that Concord promises meanwhile.
 package struct FaultConditions: Sendable {
-    /// The members that cannot be counted on.
+    /// The members that do not run.
     package var down: Set<Int>
+    /// The members that cannot be counted on, but may still lead.
+    package var impaired: Set<Int>
     package var cuts: Set<LinkProxy.Route>
     /// How long one write may take while there is a leader.
     var writeTime = Duration.seconds(1)
@@ -10,8 +12,9 @@ package struct FaultConditions: Sendable {
     /// Whether the leader must stay in office.
     var keepsLeader = false
 
-    package init(down: [Int] = [], cuts: [LinkProxy.Route] = []) {
+    package init(down: [Int] = [], impaired: [Int] = [], cuts: [LinkProxy.Route] = []) {
         self.down = Set(down)
+        self.impaired = Set(impaired)
         self.cuts = Set(cuts)
     }
 
@@ -19,6 +22,7 @@ package struct FaultConditions: Sendable {
     /// to every member that could lead. A member beyond a bridge is not among them, since it may not reach the leader.
     package func promisedMembers(of count: Int) -> [Int] {
         let running = (0..<count).filter { !down.contains($0) }
+        let healthy = running.filter { !impaired.contains($0) }
         let quorum = count / 2 + 1
         func areConnected(_ one: Int, _ other: Int) -> Bool {
             !cuts.contains(.init(from: one, to: other)) && !cuts.contains(.init(from: other, to: one))
@@ -29,15 +33,16 @@ package struct FaultConditions: Sendable {
                     hasClique(of: size - 1, among: members.filter { $0 > first && areConnected(first, $0) })
                 }
         }
-        guard hasClique(of: quorum, among: running) else { return [] }
+        guard hasClique(of: quorum, among: healthy) else { return [] }
         let possibleLeaders = running.filter { leader in running.count { areConnected(leader, $0) } >= quorum }
-        return running.filter { member in possibleLeaders.allSatisfy { areConnected(member, $0) } }
+        return healthy.filter { member in possibleLeaders.allSatisfy { areConnected(member, $0) } }
     }
 
     /// The conditions under both faults at once.
     package func adding(_ other: FaultConditions) -> FaultConditions {
         var both = self
         both.down.formUnion(other.down)
+        both.impaired.formUnion(other.impaired)
         both.cuts.formUnion(other.cuts)
         both.writeTime += other.writeTime
         both.patience += other.patience

@@ -82,7 +82,7 @@ struct DescriptorNemesis: Nemesis {
             }
         return InjectedFault(
             members: [target], description: "limited \(cluster.names([target])) to \(limit) descriptors",
-            duration: random.duration(1...5), conditions: FaultConditions(down: [target]),
+            duration: random.duration(1...5), conditions: FaultConditions(impaired: [target]),
             heal: {
                 _ = prlimit("--nofile=\(original):")
                 idle.removeAll()

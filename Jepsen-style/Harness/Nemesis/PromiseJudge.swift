@@ -25,7 +25,7 @@ final class PromiseJudge: Sendable {
         var conditions: FaultConditions? {
             guard unsettled.isEmpty, let first = settled.values.first else { return nil }
             var all = settled.values.dropFirst().reduce(first) { $0.adding($1) }
-            all.down.formUnion(recovering)
+            all.impaired.formUnion(recovering)
             return all
         }
     }

@@ -38,7 +38,7 @@ struct RollbackNemesis: Nemesis {
         return InjectedFault(
             members: [target],
             description: "rolled back the directory of \(name)" + (movesLeader ? ", and moved the leader" : ""),
-            duration: .seconds(1), conditions: FaultConditions(down: [target]), heal: { try heal(target, context) })
+            duration: .seconds(1), conditions: FaultConditions(impaired: [target]), heal: { try heal(target, context) })
     }
 
     private func aimClients(at member: Int, _ context: FaultContext) {

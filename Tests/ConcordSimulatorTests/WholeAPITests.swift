@@ -14,8 +14,12 @@ import Testing
         #expect(summary.gaps.contains("never: DELETE /v1/cluster/change"))
     }
 
-    @Test(arguments: [2_000_000_362, 2_000_000_596] as [UInt64])
-    func `writes that wait for a feature level end with their timeout`(seed: UInt64) {
+    @Test(arguments: [2_000_000_362, 2_000_000_596, 3_000_001_859] as [UInt64])
+    func `writes that wait for a feature level or at a former member end with their timeout`(seed: UInt64) {
         #expect(SeedResult.run(SimulationPlan(seed: seed)).problems == [])
+    }
+
+    @Test func `reconnects do not hasten the writes that full disks refuse`() {
+        #expect(SeedResult.run(SimulationPlan(seed: 2_000_003_044)).problems == [])
     }
 }

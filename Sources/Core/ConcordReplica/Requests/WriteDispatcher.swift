@@ -113,16 +113,17 @@ struct WriteDispatcher: Sendable {
     mutating func follow(_ term: Term) {
         guard term != self.term else { return }
         self.term = term
-        resendAll()
-    }
-
-    mutating func resendAll() {
-        nextToSend = table.first
         for sequence in sequences {
-            table[sequence]?.sentAt = nil
             table[sequence]?.notBefore = 0
             table[sequence]?.retryDoublings = 0
         }
+        resendAll()
+    }
+
+    /// Refused writes keep their delays, because a new connection does not change the leader's mind.
+    mutating func resendAll() {
+        nextToSend = table.first
+        for sequence in sequences { table[sequence]?.sentAt = nil }
     }
 
     /// Marks the writes for resending that got no response, because the connection dropped or the leader is stuck.

@@ -105,8 +105,8 @@ extension ClusterSimulation {
         if seat.hasLeft || seat.client.hasFinished {
             for link in wire.links where link.seat === seat { reset(link) }
             seat.client.leave()
-            // The members get some time to come to rest. A write that waits for its feature level outlasts its client.
-            let timeout = wire.hasFeatures ? 0 : OverloadLimits.callMilliseconds * 1000
+            // The members get some time to come to rest. A write that cannot be served outlasts its client.
+            let timeout = wire.hasFeatures && strandedMembers.isEmpty ? 0 : OverloadLimits.callMilliseconds * 1000
             seat.isDone = seat.hasLeft
             seat.hasLeft = true
             return wake(seat, at: now + timeout + 160_000)

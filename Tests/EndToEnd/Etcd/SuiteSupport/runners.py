@@ -19,6 +19,8 @@ GO_TESTS = BUILD / "e2e.test"
 # These tests need member changes, etcd's data files, or flags of its server.
 GO_LEFT_OUT = "TestCtlV3((Auth)?Member(Add|Remove|Update)|Migrate|Snapshot(Corrupt|Status))|TestV3Curl(_Max|Cipher)"
 GO_AUTH = "TestCtlV3(Auth|User|Role)|TestV3CurlAuth"
+# After a test has passed, its program may take a running finalizer of its own for a leaked goroutine.
+GO_FALSE_LEAK = re.compile(r"\nPASS\nToo many goroutines .*\n1 instances of:\nos\..*\n(\t.*\n|os\..*\n)*\Z")
 TEST_SECONDS_MAX = 120
 
 # Each test has "passed", "failed", been "skipped" or "not run".
@@ -97,7 +99,8 @@ def go_test(server: Server, name: str) -> str:
         result = subprocess.run(isolated(*words), cwd=home, env=variables, stdout=subprocess.PIPE,
                                 stderr=subprocess.STDOUT, text=True, errors="replace", check=False)
     print(result.stdout)
-    return "failed" if result.returncode else "passed" if f"--- PASS: {name} (" in result.stdout else "skipped"
+    has_failed = result.returncode != 0 and not GO_FALSE_LEAK.search(result.stdout)
+    return "failed" if has_failed else "passed" if f"--- PASS: {name} (" in result.stdout else "skipped"
 
 
 def go_names() -> list[str]:

@@ -219,14 +219,20 @@ extension ReplicaScenario {
         let first = cluster.send(put(), to: member)
         try cluster.pass(5)
         for call in [first, cluster.send(put(), to: member)] { try expect(call, "applied", after: 20...20) }
-        // A new connection ends the delay and its doubling. A repeated refusal does not settle the next attempt.
+        // A new connection keeps the delay and its doubling. A repeated refusal does not settle the next attempt.
         refusals = [1, 1, 1, 2, 0, 0]
         cluster.stall(Self.slack)
-        let call = cluster.send(put(), to: member, timeout: 1150)
+        let call = cluster.send(put(), to: member, timeout: 1350)
         try cluster.pass(80)
         cluster.connect(member, leader)
-        try expect(call, "outcomeUnknown", after: 1150...1200)
-        try expect(times(of: "forward", from: member, since: call.sentAt), [0, 20, 60, 80, 100, 1100], "the attempts")
+        try expect(call, "outcomeUnknown", after: 1350...1400)
+        try expect(times(of: "forward", from: member, since: call.sentAt), [0, 20, 60, 140, 300, 1300], "the attempts")
+        // A new leader ends both.
+        refusals = [1, 1, 1, 1]
+        let last = cluster.send(put(), to: member)
+        try cluster.pass(80)
+        try expect(cluster.send(.transferLeadership(to: followers[1].name), to: leader), leads(followers[1]))
+        try expect(last, "applied", after: 100...100)
     }
 
     /// At most two barriers are in flight, and a refused one is repeated after 20 ms.

@@ -77,6 +77,17 @@ struct CheckQuorumTests {
         }
     }
 
+    @Test func `a follower gives up a leader that campaigns, unless the request is from before its victory`() {
+        for (lastTerm, isGone) in [(UInt64(1), false), (2, true)] {
+            var node = TestNode(1)
+            node.receive(message(2, 1, 2, heartbeat()))
+            #expect(node.receive(message(3, 1, 3, preVoteRequest(4, lastTerm))).last?.body == preVoteResponse(3, false))
+            let answer = node.receive(message(2, 1, 3, preVoteRequest(4, lastTerm))).last?.body
+            #expect(answer == preVoteResponse(3, isGone))
+            #expect(node.leader == (isGone ? nil : 2))
+        }
+    }
+
     @Test func `a heartbeat from the leader cancels a fast election`() {
         var node = TestNode(1)
         node.receive(message(2, 1, 1, heartbeat()))

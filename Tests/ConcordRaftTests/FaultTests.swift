@@ -105,27 +105,30 @@ struct FaultTests {
         }
     }
 
+    private static func survive(seed: UInt64) {
+        var random = SeededRandom(seed: seed ^ 0xC0FFEE)
+        let count = [3, 3, 3, 5, 5, 2, 1, 4][Int(random.below(8))]
+        let cluster = SimulatedCluster(
+            count, seed: seed, conditions: conditions(&random),
+            configuration: configuration(count, &random))
+        for _ in 0..<25 {
+            work(cluster, milliseconds: 10 + cluster.random.below(200))
+            disturb(cluster)
+            if cluster.random.chance(percent: 10) { cluster.conditions = conditions(&random) }
+            guard cluster.violations.isEmpty else { break }
+        }
+        #expect(cluster.violations.isEmpty, "seed \(seed), \(count) members")
+        guard cluster.violations.isEmpty else { return }
+        heal(cluster, "seed \(seed), \(count) members")
+        #expect(cluster.violations.isEmpty, "seed \(seed), \(count) members, healed")
+    }
+
     @Test(arguments: 0..<16)
     func `a cluster survives message loss, duplication, reordering, partitions, crashes and slow disks`(part: Int) {
-        for number in 0..<Self.seedsEach {
-            let seed = UInt64(part) * 10_000 + number
-            var random = SeededRandom(seed: seed ^ 0xC0FFEE)
-            let count = [3, 3, 3, 5, 5, 2, 1, 4][Int(random.below(8))]
-            let cluster = SimulatedCluster(
-                count, seed: seed, conditions: Self.conditions(&random),
-                configuration: Self.configuration(count, &random))
-            for _ in 0..<25 {
-                Self.work(cluster, milliseconds: 10 + cluster.random.below(200))
-                Self.disturb(cluster)
-                if cluster.random.chance(percent: 10) { cluster.conditions = Self.conditions(&random) }
-                guard cluster.violations.isEmpty else { break }
-            }
-            #expect(cluster.violations.isEmpty, "seed \(seed), \(count) members")
-            guard cluster.violations.isEmpty else { return }
-            Self.heal(cluster, "seed \(seed), \(count) members")
-            #expect(cluster.violations.isEmpty, "seed \(seed), \(count) members, healed")
-        }
+        for number in 0..<Self.seedsEach { Self.survive(seed: UInt64(part) * 10_000 + number) }
     }
+
+    @Test func `late messages of a restarted leader do not prevent an election`() { Self.survive(seed: 40_014) }
 
     /// Returns for how many milliseconds commits stall after `stop` is applied to the leader.
     private static func gap(_ count: Int, seed: UInt64, _ stop: (SimulatedCluster, Int) -> Void) -> UInt64? {

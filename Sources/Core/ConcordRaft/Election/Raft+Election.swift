@@ -161,9 +161,11 @@ extension Raft {
         if isQuorum(votes + [member]) { becomeLeader() }
     }
 
-    /// Answers a pre-vote request. Apart from `yieldPreVote`, this resets no timer. Otherwise a
+    /// Answers a pre-vote request. Apart from `yieldPreVote`, this postpones no timer. Otherwise a
     /// member that can never win could keep the others from campaigning.
     mutating func handlePreVoteRequest(_ message: Message, _ request: Message.VoteRequest) {
+        // A leader that campaigns with an entry of its own term has stepped down, though its notice may be lost.
+        if request.lastTerm == term { leaderIsGone(message.from, .leaderResigned) }
         let isFree = !awaitsDisks || givesWay(to: message.from)
         let granted = message.term > term && !hasActiveLeader && isFree && isUpToDate(request)
         // A candidate that gives way withdraws. If late votes still elected it, the requester would depose it at once.

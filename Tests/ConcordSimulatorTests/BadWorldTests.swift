@@ -19,4 +19,8 @@ import Testing
     func `a hang of the first write does not prolong a split vote`(seed: UInt64) {
         #expect(SeedResult.run(SimulationPlan(seed: seed)).problems == [])
     }
+
+    @Test func `healing also ends the Raft messages that a slow link has delayed`() {
+        #expect(SeedResult.run(SimulationPlan(seed: 34)).problems == [])
+    }
 }

@@ -118,9 +118,9 @@ struct SimulatedNetwork {
             parts = parts.map { $0 + conditions.delayMicroseconds.lowerBound + links[link].extra }
         }
         arrival += delay() + links[link].extra
+        if links[link].extra > 0 { links[link].slowUntil = max(arrival, links[link].slowUntil) }
         guard case .raft = message else {
             links[link].lastDelivery = max(arrival, links[link].lastDelivery)
-            if links[link].extra > 0 { links[link].slowUntil = links[link].lastDelivery }
             return (links[link].lastDelivery, nil)
         }
         if conditions.lossPercent > 0, random.chance(percent: conditions.lossPercent) { return (nil, nil) }

@@ -13,15 +13,15 @@ help: ## Lists these commands.
 	@awk -F ':.*## ' '/^[a-z-]+:/ && NF == 2 { printf "make %-12s%s\n", $$1, $$2 }' Makefile
 
 run: needs ## Runs a cluster of three until Ctrl-C. ARGS=--secure adds TLS and tokens.
-	@swift build --product concordd $(QUIETLY)
+	@bash .ci/compile --product concordd $(QUIETLY)
 	@swift run --skip-build concordd dev $(ARGS)
 
 test: needs ## Runs the deterministic tests, and a few of real processes. FILTER=NAME selects some.
-	@swift build --product concordPackageTests $(QUIETLY)
+	@bash .ci/compile --product concordPackageTests $(QUIETLY)
 	@swift test --skip-build $(if $(FILTER),--filter '$(FILTER)')
 
 build: needs ## Builds the optimized programs in .build/release.
-	for program in $(PROGRAMS); do swift build -c release --product $$program || exit; done
+	for program in $(PROGRAMS); do bash .ci/compile -c release --product $$program || exit; done
 
 install: build ## Puts them in /usr/local/bin, or below PREFIX.
 	@bin='$(DESTDIR)$(PREFIX)/bin'; $(AS_OWNER); \

@@ -67,12 +67,14 @@ import Testing
         #expect(members.status == 200 && !members.body.contains("10.9.0.1"))
     }
 
-    @Test func `a transaction whose only write is malformed stays out of the log`() {
+    /// Like any other write, it ignores the parameters of reads.
+    @Test(arguments: ["", "?stale&consistent", "?wait=soon"])
+    func `a transaction whose only write is malformed stays out of the log`(query: String) {
         let consul = ConsulHarness()
         let reader = consul.issueToken("reader", Right(.consul, .read, Key([])))
         let before = consul.lastIndex
         let body = #"[{"KV":{"Verb":"set"}},{"KV":{"Verb":"get","Key":"a"}}]"#
-        let reply = consul.fetch("PUT /v1/txn", body, token: reader)
+        let reply = consul.fetch("PUT /v1/txn" + query, body, token: reader)
         #expect(reply == (409, #"{"Results":null,"Errors":[{"OpIndex":0,"What":"Must provide key"}]}"#))
         #expect(consul.lastIndex == before)
     }

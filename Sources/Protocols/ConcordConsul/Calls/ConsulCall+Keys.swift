@@ -87,8 +87,10 @@ extension ConsulCall {
     }
 
     private func answerReads(_ transaction: TransactionBody) throws(ConsulReply) {
-        try checkConsistency()
-        try readWait()
+        if !transaction.hasWrites {
+            try checkConsistency()
+            try readWait()
+        }
         afterBarrier { [self] state throws(ConsulReply) in
             try require(nil, in: state)
             for step in transaction.steps { try require(step.right, in: state) }

@@ -8,7 +8,7 @@ struct TransactionBody: Sendable {
     /// The session of each step as the client wrote it, for messages.
     private var sessions: [[UInt8]] = []
     /// Whether the client has asked for a write, which decides the form of the reply.
-    private var hasWrites = false
+    private(set) var hasWrites = false
     /// The errors of the steps that lack a key or a known verb, by their positions.
     private var faults: [Int: String] = [:]
 

@@ -67,6 +67,22 @@ import Testing
         #expect(harness.frontEnds[0].watchesCount == 1)
     }
 
+    /// The member learns of both writes in one turn.
+    @Test(arguments: [true, false], ["/", "/p"])
+    func `the parent's ACL at the time decides who hears of a child`(wasReadable: Bool, parent: String) {
+        func setACL(isReadable: Bool) -> ZooKeeperWrite {
+            ZooKeeperWrite(.setACL, parent, acl: [(isReadable ? 31 : 30, "world", "anyone")])
+        }
+        put("/p")
+        let (watcher, writer) = (harness.connect(at: harness.follower), harness.connect(at: harness.leader))
+        _ = harness.call(watcher, .read(.getChildren, parent, watches: true))
+        _ = harness.call(writer, .write(setACL(isReadable: wasReadable)))
+        writer.send(.create(parent == "/" ? "/a" : "/p/a"), .write(setACL(isReadable: !wasReadable)))
+        harness.pass(10)
+        #expect(writer.takePackets().map(\.error) == [0, 0])
+        #expect(watcher.takePackets().map(\.summary) == (wasReadable ? ["event 4 \(parent)"] : []))
+    }
+
     @Test func `a watcher misses nothing when the history keeps no events`() {
         harness.apply(.changeSettings([SettingValue(.historyBytesMax, 0)]))
         let (watcher, writer) = (harness.connect(at: 0), harness.connect(at: 1))

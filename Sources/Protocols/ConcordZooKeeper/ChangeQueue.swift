@@ -8,16 +8,11 @@ final class ChangeQueue {
     /// A batch in pieces, so that it is also freed over several turns.
     private struct Batch: Sendable {
         var pieces: [ArraySlice<ZNodeChange>]
-        /// The restrictive ACLs of the nodes that the batch deletes.
-        var deletedACLs: [Key: ACL] = [:]
         let eventsCount: Int
 
         init(after revision: Revision, eventsCount: Int, _ state: StateMachine) {
             let (all, size) = (state.znodeChanges(after: revision, limit: .max) ?? [], ZooKeeperLimits.workPerTurn)
             pieces = stride(from: 0, to: all.count, by: size).reversed().map { Array(all[$0...].prefix(size))[...] }
-            for change in all where change.kind == .deleted && change.acl != .open {
-                deletedACLs[change.key] = change.acl
-            }
             self.eventsCount = eventsCount
         }
     }
@@ -28,8 +23,6 @@ final class ChangeQueue {
     /// A batch is `nil` while the worker reads it.
     private var batches: [Batch?] = []
     private var firstBatch = 0
-    /// The positions of the batches that have `deletedACLs`.
-    private var batchesWithACLs: [Int] = []
     private var eventsCount = 0
     private var jobsCount = 0
     /// Counts the times that the queue was cleared, which makes the running jobs obsolete.
@@ -39,7 +32,7 @@ final class ChangeQueue {
 
     var isEmpty: Bool { batches.isEmpty }
 
-    /// While the worker reads, the ACLs of deleted parents are not all known, so nothing can be announced.
+    /// Changes are announced in order, so the queue waits until the worker has filled its gaps.
     var canAnnounce: Bool { !batches.isEmpty && jobsCount == 0 }
 
     /// - Returns: false if some of the new changes are compacted, or if there are too many.
@@ -52,7 +45,7 @@ final class ChangeQueue {
         eventsCount += count
         batches.append(nil)
         guard count > ZooKeeperLimits.workPerTurn else {
-            store(Batch(after: after, eventsCount: count, state), at: position)
+            batches[position] = Batch(after: after, eventsCount: count, state)
             return true
         }
         jobsCount += 1
@@ -61,14 +54,9 @@ final class ChangeQueue {
         } then: { [self, generation] batch in
             guard generation == self.generation else { return gateway.discard(batch) }
             jobsCount -= 1
-            store(batch, at: position)
+            batches[position] = batch
         }
         return true
-    }
-
-    private func store(_ batch: Batch, at position: Int) {
-        batches[position] = batch
-        if !batch.deletedACLs.isEmpty { batchesWithACLs.append(position) }
     }
 
     func next() -> ZNodeChange? {
@@ -88,19 +76,12 @@ final class ChangeQueue {
         return nil
     }
 
-    /// The ACL that a node had when a change in the queue deleted it, unless that ACL was open.
-    func deletedACL(of key: Key) -> ACL? {
-        batchesWithACLs.reversed().lazy.compactMap { self.batches[$0]?.deletedACLs[key] }.first
-    }
-
     /// Forgets all changes up to `revision`.
     func skip(to revision: Revision) {
         self.revision = revision
         guard !batches.isEmpty else { return }
-        let aclsCount = batchesWithACLs.reduce(0) { $0 + (batches[$1]?.deletedACLs.count ?? 0) }
-        if eventsCount + aclsCount > ZooKeeperLimits.workPerTurn { gateway.discard(batches) }
+        if eventsCount > ZooKeeperLimits.workPerTurn { gateway.discard(batches) }
         batches = []
-        batchesWithACLs = []
         (firstBatch, eventsCount, jobsCount) = (0, 0, 0)
         generation += 1
     }

@@ -13,7 +13,7 @@ extension ZooKeeperFrontEnd {
         while changes.canAnnounce, work < ZooKeeperLimits.notificationsPerTurn,
             work == 0 || gateway.environment.nanoseconds() <= end
         {
-            if announcements.isEmpty, let change = changes.next() { fireWatches(for: change, state) }
+            if announcements.isEmpty, let change = changes.next() { fireWatches(for: change) }
             work += 1
             guard !announcements.isEmpty else { continue }
             let watchers = announcements[0].watchers.prefix(ZooKeeperLimits.notificationsPerStride)
@@ -24,21 +24,19 @@ extension ZooKeeperFrontEnd {
         }
     }
 
-    private func fireWatches(for change: ZNodeChange, _ state: StateMachine) {
-        func fire(_ modes: WatchModes, _ kind: Announcement.Kind, on key: Key, acl: @autoclosure () -> ACL) {
+    private func fireWatches(for change: ZNodeChange) {
+        func fire(_ modes: WatchModes, _ kind: Announcement.Kind, on key: Key, acl: ACL) {
             let watchers = watches.fire(modes, on: key)
             guard !watchers.isEmpty else { return }
             announcements.append(
                 Announcement(
-                    kind: kind, key: key, revision: change.revision, acl: acl(), watchers: watchers.sorted()[...]))
+                    kind: kind, key: key, revision: change.revision, acl: acl, watchers: watchers.sorted()[...]))
         }
         let type: Announcement.Kind =
             change.kind == .created ? .created : change.kind == .deleted ? .deleted : .dataChanged
         fire(type == .deleted ? .all : [.data, .persistent, .recursive], type, on: change.key, acl: change.acl)
         guard type != .dataChanged, let parent = change.key.parent else { return }
-        fire(
-            [.children, .persistent], .childrenChanged, on: parent,
-            acl: changes.deletedACL(of: parent) ?? state.znode(parent)?.acl ?? .open)
+        fire([.children, .persistent], .childrenChanged, on: parent, acl: change.parentACL)
     }
 
     private func readChanges(_ state: StateMachine) {

@@ -28,6 +28,8 @@ package struct ZNodeChange: Equatable, Sendable {
     package var revision: Revision
     /// The node's ACL at the time.
     package var acl: ACL
+    /// For a creation or a deletion, the parent's ACL at the time.
+    package var parentACL = ACL.open
 }
 
 extension StateMachine {
@@ -96,23 +98,35 @@ extension StateMachine {
         guard revision < self.revision else { return [] }
         let numbers = tree.history.firstNumber(after: revision.rawValue)..<tree.history.next
         guard revision.next >= historyFloor, numbers.count <= limit else { return nil }
-        return numbers.compactMap { number in
+        // The walk goes back in time, and undoes the changes of ACLs here. A missing node counts as open.
+        var acls: [Key: ACL] = [:]
+        var changes = numbers.reversed().compactMap { number -> ZNodeChange? in
             let event = tree.history.events[number]
             let stored = event.body.key
             let key = stored == Tree.rootKey ? .root : stored
             guard key.isRoot || key.bytes[0] == Key.separator else { return nil }
             let attributes = event.body.attributes
+            let before = event.isDeletion ? attributes : event.before?.attributes
+            let (acl, aclBefore) = (attributes?.acl ?? .open, before?.acl ?? .open)
+            if aclBefore != (event.isDeletion ? .open : acl) { acls[key] = aclBefore }
             let kind: ZNodeChange.Kind =
                 event.isDeletion ? .deleted : event.isCreation && !key.isRoot ? .created : .valueChanged
             // A change of the ACL alone fires no watch.
             if kind == .valueChanged, let attributes,
-                attributes.valueRevision != event.revision
-                    || event.before?.attributes?.changesOnlyACL(becoming: attributes) == true
+                attributes.valueRevision != event.revision || before?.changesOnlyACL(becoming: attributes) == true
             {
                 return nil
             }
-            return ZNodeChange(kind: kind, key: key, revision: Revision(event.revision), acl: attributes?.acl ?? .open)
+            var change = ZNodeChange(kind: kind, key: key, revision: Revision(event.revision), acl: acl)
+            if kind != .valueChanged, let parent = key.parent {
+                change.parentACL = acls[parent] ?? tree.znode(parent)?.acl ?? .open
+                // Siblings share one copy.
+                if change.parentACL != .open { acls[parent] = change.parentACL }
+            }
+            return change
         }
+        changes.reverse()
+        return changes
     }
 }
 

@@ -2,7 +2,7 @@
 struct ZooKeeperWatches {
     struct Notification {
         let packet: ZooKeeperPacket
-        /// Set if the parent's ACL or a token's rights at the moment of sending decide whether the client gets it.
+        /// Set if a token's rights at the moment of sending decide whether the client gets it.
         var isOptional = false
     }
 
@@ -30,22 +30,20 @@ struct ZooKeeperWatches {
         defer { revision = max(revision, last) }
         guard !watches.isEmpty else { return }
         for (number, changes) in archive.revisions(after: revision, through: last) {
-            for change in changes.events where !change.changesOnlyACL {
+            func announce(_ event: Event, _ path: String, _ node: ModelNode?) {
+                let isGranted = caller.isGranted(anyOf: 1, by: node?.attributes.acl ?? [])
+                if isGranted || caller.token != nil { notify(event, path, at: number, isOptional: !isGranted) }
+            }
+            for (position, change) in changes.events.enumerated() where !change.changesOnlyACL {
                 let event: Event = change.before == nil ? .created : change.after == nil ? .deleted : .dataChanged
                 let isWatched = fire(event == .deleted ? [.data, .children] : [.data], on: change.path)
                 let isCovered = watches.contains { $0.kind == .recursive && change.path.isAtOrBelow($0.path) }
-                let isGranted = caller.isGranted(anyOf: 1, by: (change.after ?? change.before)?.attributes.acl ?? [])
-                if isWatched || isCovered, isGranted || caller.token != nil {
-                    notify(event, change.path, at: number, isOptional: !isGranted)
-                }
+                if isWatched || isCovered { announce(event, change.path, change.after ?? change.before) }
                 guard event != .dataChanged, let parent = change.path.parent, fire([.children], on: parent) else {
                     continue
                 }
-                let mayBeHidden = archive.revisions[(number - 1)...].contains { revision in
-                    let versions = revision.events.filter { $0.path == parent }.map(\.after) + [revision.nodes[parent]]
-                    return versions.contains { $0.map { !caller.isGranted(anyOf: 1, by: $0.attributes.acl) } ?? false }
-                }
-                notify(.childrenChanged, parent, at: number, isOptional: mayBeHidden)
+                let written = changes.events[..<position].last { $0.path == parent }?.after
+                announce(.childrenChanged, parent, written ?? archive.revisions[number - 1].nodes[parent])
             }
         }
     }

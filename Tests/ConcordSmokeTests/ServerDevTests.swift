@@ -41,7 +41,8 @@ import Testing
         let (dev, ports) = try start(in: scratch)
         let line = try #require(try dev.output().split(separator: "\n").first { $0.contains("  a  ") })
         let number = try #require(line.split(separator: " ").compactMap { Int32($0) }.first)
-        let killing = try ChildProcess(path: "/bin/kill", arguments: ["-9", "\(number)"])
+        // A minimal Debian has only the shell's `kill`.
+        let killing = try ChildProcess(path: "/bin/sh", arguments: ["-c", "kill -9 \(number)"])
         #expect(killing.wait(milliseconds: 10_000) == .exited(code: 0))
         try eventually("dev tells how to start the member again") {
             try dev.output().contains("member a was ended by signal 9")

@@ -25,7 +25,7 @@ for variable in $(compgen -e | grep '^CONCORD_' || true); do unset "$variable"; 
 work=$(mktemp -d)
 clean_up() {
     local status=$?
-    jobs -p | xargs -r kill 2>/dev/null || true
+    for job in $(jobs -p); do kill "$job" 2>/dev/null || true; done
     wait
     if [ $status = 0 ]; then rm -rf "$work"; else echo "examples: logs and data are kept in $work" >&2; fi
 }

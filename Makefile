@@ -45,6 +45,7 @@ clean: ## Removes all builds. The data of `make run` stays in concord-data.
 	rm -rf .build
 
 needs:
+	@command -v swift >/dev/null || { echo 'Concord needs Swift 6.3 on the PATH: https://www.swift.org/install' >&2; exit 1; }
 	@bash .ci/needs
 
 # The compiler remarks for every module that it compiles it as a whole, which the manifest asks for.

@@ -4,10 +4,12 @@ import Testing
 /// The first cluster of the README, as real processes. These tests never suspend, so no other test can delay them.
 @Suite(.serialized) struct ServerDevTests {
     /// Starts `concordd dev` with three members and waits until it is ready.
-    private func start(in scratch: ScratchDirectory, _ flags: String...) throws -> (ServerProcess, [UInt16]) {
+    private func start(
+        in scratch: ScratchDirectory, name: String = "dev", data: String = "data", _ flags: String...
+    ) throws -> (ServerProcess, [UInt16]) {
         let base = try freePorts(22)[0]
         let dev = try ServerProcess(
-            ["dev", "--port", "\(base)", "--data", "\(scratch.path)/data"] + flags, in: scratch, name: "dev")
+            ["dev", "--port", "\(base)", "--data", "\(scratch.path)/\(data)"] + flags, in: scratch, name: name)
         try eventually("dev is ready") { try dev.output().hasSuffix("ready\n") }
         return (dev, [base, base + 10, base + 20])
     }
@@ -50,11 +52,25 @@ import Testing
         }
         #expect(try RawClient(port: ports[1]).request("PUT", "/v1/kv/hello", body: "world").status == 201)
         #expect(isGone(ports[0]))
+        #if DEBUG
+            #expect(try dev.output().contains(ServerProcess.path))
+        #endif
+    }
+
+    @Test func `the printed settings work after a start without --secure on secured data`() throws {
+        let scratch = try ScratchDirectory()
+        let (secure, _) = try start(in: scratch, name: "secure", data: "my data", "--secure")
+        secure.process.send(.terminate)
+        #expect(secure.exitCode() == .exited(code: 0))
+        try takeLocks(asPrintedBy: start(in: scratch, data: "my data").0, in: scratch)
     }
 
     @Test func `concord takes locks with growing tokens on a cluster with TLS and tokens`() throws {
         let scratch = try ScratchDirectory()
-        let (dev, _) = try start(in: scratch, "--secure")
+        try takeLocks(asPrintedBy: start(in: scratch, "--secure").0, in: scratch)
+    }
+
+    private func takeLocks(asPrintedBy dev: ServerProcess, in scratch: ScratchDirectory) throws {
         let export = try #require(try dev.output().split(separator: "\n").first { $0.hasPrefix("  export ") })
         let tool = String(ServerProcess.path.dropLast())
         let lock = "'\(tool)' lock /billing -- printenv CONCORD_FENCING_TOKEN"
@@ -62,6 +78,6 @@ import Testing
         let shell = try ServerProcess(["--version"], in: scratch, through: "set -e; \(export); \(lock); \(lock)")
         #expect(shell.exitCode(within: 60_000) == .exited(code: 0), "\((try? shell.log()) ?? "")")
         let tokens = try shell.output().split(separator: "\n").compactMap { UInt64($0) }
-        #expect(tokens.count == 2 && tokens[0] < tokens[1])
+        #expect(tokens.count == 2 && tokens[0] < tokens[1], "\((try? dev.output()) ?? "")")
     }
 }

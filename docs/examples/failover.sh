@@ -130,7 +130,7 @@ cat "$work/import.log"
 # Finds the restart command that "concordd dev" printed for the killed member.
 restart_command() {
     command=$(awk -v name="$leader" \
-        'found { sub(/^ +concordd /, ""); print; exit } $1 == "member" && $2 == name { found = 1 }' "$work/dev.log")
+        'found { sub(/^.* serve /, "serve "); print; exit } $1 == "member" && $2 == name { found = 1 }' "$work/dev.log")
     [ -n "$command" ]
 }
 wait_until 10 "the command to start $leader again" restart_command

@@ -6,6 +6,8 @@ internal import ConcordLinux
 enum DevToken {
     static let fileName = "admin.token"
 
+    static func exists(in directory: String) -> Bool { (try? Directory(directory).list().contains(fileName)) == true }
+
     /// Turns access control on through a member's admin socket. If the token's file was lost, a reset replaces it.
     /// - Returns: false if the member is not ready yet.
     static func ensure(in directory: String, member: String) -> Bool {

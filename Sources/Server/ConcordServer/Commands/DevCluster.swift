@@ -1,4 +1,5 @@
 internal import ConcordBytes
+internal import ConcordCommandLine
 package import ConcordDrivers
 internal import ConcordLinux
 
@@ -42,7 +43,7 @@ package enum DevCluster {
             if let port = try firstTakenPort(options) {
                 let message =
                     "port \(port) is taken: another program listens there, perhaps another 'concordd dev'; choose other ports "
-                    + "with --port"
+                    + "with --port, and for a second cluster also another directory with --data"
                 StandardDescriptor.error.writeAll(Array("concordd dev: \(message)\n".utf8))
                 return .inUse
             }
@@ -93,7 +94,18 @@ private struct MemberProcess {
     var hasEnded = false
 
     var url: String { "\(scheme)://127.0.0.1:\(clientPort)" }
-    var command: String { "concordd \(arguments.joined(separator: " "))" }
+
+    /// Only the paths, which lie below `directory`, can need quotes.
+    func command(in directory: String) -> String {
+        #if DEBUG
+            // A debug build is not installed on the PATH.
+            let program = ShellWord.quoted(ProcessEnvironment.executablePath)
+        #else
+            let program = "concordd"
+        #endif
+        let words = arguments.map { $0.hasPrefix("\(directory)/") ? ShellWord.quoted($0) : $0 }
+        return "\(program) \(words.joined(separator: " "))"
+    }
 }
 
 private struct MemberProcesses {
@@ -165,14 +177,7 @@ private struct MemberProcesses {
             let servers = members.map { "127.0.0.1:\($0.clientPort + DevCluster.dnsPortOffset)" }
             DevCluster.say("\nFor DNS queries: \(servers.joined(separator: ","))")
         }
-        var curl = "curl"
-        if let authority = certificates?.authorityFile {
-            let token = "\(options.dataDirectory)/\(DevToken.fileName)"
-            curl += " --cacert \(authority) --oauth2-bearer \"$(cat \(token))\""
-            DevCluster.say(
-                "\nFor concord:\n  export CONCORD_ENDPOINTS=\(members.map(\.url).joined(separator: ",")) "
-                    + "CONCORD_CA_FILE=\(authority) CONCORD_TOKEN_FILE=\(token)")
-        }
+        let curl = introduceAccess()
         DevCluster.say(
             """
 
@@ -185,6 +190,23 @@ private struct MemberProcesses {
               kill -9 \(first.process.identifier)    (and write again, to another member)
 
             """)
+    }
+
+    /// Prints the settings that `concord` needs, if any, and returns `curl` with the equivalent options.
+    private func introduceAccess() -> String {
+        guard options.isSecure || DevToken.exists(in: options.dataDirectory) else { return "curl" }
+        var curl = "curl"
+        var settings = "CONCORD_ENDPOINTS=\(members.map(\.url).joined(separator: ","))"
+        if let certificates {
+            let authority = ShellWord.quoted(certificates.authorityFile)
+            curl += " --cacert \(authority)"
+            settings += " CONCORD_CA_FILE=\(authority)"
+        } else {
+            DevCluster.say("\nAn earlier --secure turned access control on. To start afresh, choose another --data.")
+        }
+        let token = ShellWord.quoted("\(options.dataDirectory)/\(DevToken.fileName)")
+        DevCluster.say("\nFor concord, in this directory:\n  export \(settings) CONCORD_TOKEN_FILE=\(token)")
+        return "\(curl) --oauth2-bearer \"$(cat \(token))\""
     }
 
     mutating func watch(_ signals: borrowing SignalSource) throws(SystemError) -> ServerExit {
@@ -242,7 +264,7 @@ private struct MemberProcesses {
         } else {
             text += ". T"
         }
-        DevCluster.say("\(text)o start it again:\n  \(member.command)")
+        DevCluster.say("\(text)o start it again:\n  \(member.command(in: options.dataDirectory))")
     }
 
     private func lastLine(of member: MemberProcess) -> String? {

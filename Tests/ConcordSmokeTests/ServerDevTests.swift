@@ -46,9 +46,11 @@ import Testing
         // A minimal Debian has only the shell's `kill`.
         let killing = try ChildProcess(path: "/bin/sh", arguments: ["-c", "kill -9 \(number)"])
         #expect(killing.wait(milliseconds: 10_000) == .exited(code: 0))
+        // Paths with spaces are quoted.
+        func unquoted() throws -> String { try dev.output().filter { $0 != "'" } }
         try eventually("dev tells how to start the member again") {
             try dev.output().contains("member a was ended by signal 9")
-                && dev.output().contains("concordd serve --name a --data \(scratch.path)/data/a --listen")
+                && unquoted().contains("concordd serve --name a --data \(scratch.path)/data/a --listen")
         }
         #expect(try RawClient(port: ports[1]).request("PUT", "/v1/kv/hello", body: "world").status == 201)
         #expect(isGone(ports[0]))

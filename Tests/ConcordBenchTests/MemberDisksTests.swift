@@ -42,4 +42,21 @@ import Testing
         }
         #expect(try FileManager.default.contentsOfDirectory(atPath: base).sorted() == ["a", "b"])
     }
+
+    @Test(.enabled(if: mayMount, "only root may mount"))
+    func `unmounting waits for a process that still has a file open`() throws {
+        let directory = "\(FileManager.default.temporaryDirectory.path)/concord-disks-\(SystemRandom.uint64())"
+        defer { try? FileManager.default.removeItem(atPath: directory) }
+        try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
+        let disks = FaultyDisks(.full)
+        try disks.attach(to: [directory])
+        let holder: ChildProcess
+        do {
+            let log = try Descriptor.appending("\(directory)/log")
+            holder = try ChildProcess(path: "/bin/sleep", arguments: ["0.5"], standard: .init(output: log.number))
+        }
+        defer { holder.killAndWait() }
+        disks.detach(keepingFiles: false)
+        #expect(try FileManager.default.contentsOfDirectory(atPath: directory) == [])
+    }
 }

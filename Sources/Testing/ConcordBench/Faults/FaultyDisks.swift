@@ -75,7 +75,7 @@ package final class FaultyDisks: MemberDisks {
         switch fault {
         case .full: try removeFiller(member)
         case .fsync:
-            try Subprocess.run("umount", [directory])
+            try MountedDirectory.unmount(directory)
             try removeFiller(member)
             try Subprocess.run("mount", ["-o", "loop,nodiscard", "\(backing(directory))/image", directory])
         case .hang: try thaw(member, directory)
@@ -91,11 +91,7 @@ package final class FaultyDisks: MemberDisks {
         for directory in state.withLock({ $0.mounted.reversed() }) {
             attempt {
                 // Keep only the members' files, not the contents of the backing tmpfs.
-                if keepingFiles, directories.contains(directory) {
-                    try MountedDirectory.unmountKeepingFiles(directory)
-                } else {
-                    try Subprocess.run("umount", [directory])
-                }
+                try MountedDirectory.unmount(directory, keepingFiles: keepingFiles && directories.contains(directory))
             }
         }
         state.withLock { $0.mounted = [] }

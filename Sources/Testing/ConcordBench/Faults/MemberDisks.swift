@@ -11,17 +11,28 @@ package protocol MemberDisks: Sendable {
 }
 
 enum MountedDirectory {
-    /// Unmounts a file system, and leaves its files in the directory that it was mounted on.
-    static func unmountKeepingFiles(_ directory: String) throws {
+    /// - Parameter keepingFiles: whether to leave the files in the directory that the file system was mounted on.
+    static func unmount(_ directory: String, keepingFiles: Bool = false) throws {
+        guard keepingFiles else { return try unmountWhenIdle(directory) }
         let copy = "\(directory).kept"
         let copying = Result { try Subprocess.run("cp", ["-a", directory, copy]) }
-        try Subprocess.run("umount", [directory])
+        try unmountWhenIdle(directory)
         // Keep even a partial copy, because some files on a failing disk may be unreadable.
         if FileManager.default.fileExists(atPath: copy) {
             try FileManager.default.removeItem(atPath: directory)
             try FileManager.default.moveItem(atPath: copy, toPath: directory)
         }
         _ = try copying.get()
+    }
+
+    /// A closed file can keep its file system busy for a moment, because a child that another thread is starting holds
+    /// a copy of every descriptor until its exec.
+    private static func unmountWhenIdle(_ directory: String) throws {
+        for seconds in [0.1, 0.9, 4, 5] {
+            if (try? Subprocess.run("umount", [directory])) != nil { return }
+            Foundation.Thread.sleep(forTimeInterval: seconds)
+        }
+        try Subprocess.run("umount", [directory])
     }
 }
 

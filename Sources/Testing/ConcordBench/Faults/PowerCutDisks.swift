@@ -44,13 +44,7 @@ final class PowerCutDisks: MemberDisks {
     func detach(keepingFiles: Bool) {
         disks.withLock { disks in
             for index in disks.indices where disks[index].isMounted {
-                attempt {
-                    if keepingFiles {
-                        try MountedDirectory.unmountKeepingFiles(disks[index].mountPoint)
-                    } else {
-                        try Subprocess.run("umount", [disks[index].mountPoint])
-                    }
-                }
+                attempt { try MountedDirectory.unmount(disks[index].mountPoint, keepingFiles: keepingFiles) }
                 disks[index].isMounted = false
             }
         }
@@ -68,7 +62,7 @@ final class PowerCutDisks: MemberDisks {
     private func unmount() throws {
         try disks.withLock { disks in
             for index in disks.indices where disks[index].isMounted {
-                try Subprocess.run("umount", [disks[index].mountPoint])
+                try MountedDirectory.unmount(disks[index].mountPoint)
                 disks[index].isMounted = false
             }
         }

@@ -1,5 +1,6 @@
 import ConcordBytes
 import ConcordLinux
+import Glibc
 import Synchronization
 import Testing
 
@@ -101,7 +102,9 @@ func freePorts(_ count: Int) throws -> [UInt16] {
         let ports = (0..<count).map { base + UInt16($0) }
         let allFree = ports.allSatisfy { port in
             guard let address = SocketAddress.literal(HostAndPort(host: "127.0.0.1", port: port)) else { return false }
-            return (try? ListeningSocket(address, name: "a free port")) != nil
+            guard let listener = try? ListeningSocket(address, name: "a free port") else { return false }
+            // Closing would not free the port while another test's new child holds a copy of the descriptor.
+            return shutdown(listener.descriptor.number, Int32(SHUT_RDWR)) == 0
         }
         if allFree { return ports }
     }

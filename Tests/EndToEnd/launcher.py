@@ -62,6 +62,12 @@ def concord(*words: object, code: int = 0) -> str:
     return run(PROGRAMS / "concord", *words, code=code)
 
 
+def released(*commit: str) -> Path:
+    """Returns the directory with the programs of a release, by default the last."""
+    # `run` would hide $CONCORD_OLD_BUILD from the script, which would then build the release a second time.
+    return Path(subprocess.check_output([ROOT / "Tests/EndToEnd/build-release", *commit], text=True).strip())
+
+
 def needs(*packages: str, unless: str | Path | None = None) -> None:
     """Installs Debian packages, unless the given file shows that they are there."""
     if not (unless and Path(unless).exists()):

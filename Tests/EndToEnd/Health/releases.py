@@ -4,7 +4,7 @@ import json
 from argparse import Namespace
 from pathlib import Path
 
-from launcher import PROGRAMS, ROOT, Process, check, run, start_all, urls
+from launcher import PROGRAMS, Process, check, released, run, start_all, urls
 from support import ALLOW_LOOPBACK, CALM, LEVEL, Backend, Service, becomes, equal, founders, permanent, revision, status
 
 HOST = "127.0.0.2"
@@ -12,7 +12,7 @@ HOST = "127.0.0.2"
 
 @functools.cache
 def release_without_checks() -> Path:
-    return Path(run(ROOT / "Tests/EndToEnd/build-release", "641190f").strip())
+    return released("641190f")
 
 
 def prepare(options: Namespace) -> None:

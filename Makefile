@@ -35,7 +35,7 @@ uninstall: ## Removes them again.
 format: ## Formats all Swift.
 	swift format --in-place --parallel --recursive $(SWIFT_PATHS)
 
-check: ## Runs everything that a change must pass, in about 45 minutes.
+check: ## Runs everything that a change must pass, in about 50 minutes.
 	bash .ci/run
 
 check-long: ## Runs the checks that take hours. PARTS='seeds etcd' selects some.

@@ -2308,7 +2308,7 @@ paths:
               example:
                 cluster_id: 5b0c1f8e7d6a49b2a3c4d5e6f7081920
                 leader: 0f1e2d3c4b5a69788796a5b4c3d2e1f0
-                feature_level: 5
+                feature_level: 6
                 members:
                   - id: 0f1e2d3c4b5a69788796a5b4c3d2e1f0
                     name: one
@@ -2316,8 +2316,8 @@ paths:
                     leader: true
                     peer_address: 127.0.0.1:7401
                     client_url: http://127.0.0.1:7400
-                    build: 0.4.0
-                    feature_level: 5
+                    build: 0.5.0
+                    feature_level: 6
                     match_index: 91
                     lag: 0
                     silent_ms: 0
@@ -2463,7 +2463,7 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Settings"}
-              example: {feature_level: 5, settings: {value_bytes_max: 1048576, path_bytes_max: 4096}}
+              example: {feature_level: 6, settings: {value_bytes_max: 1048576, path_bytes_max: 4096}}
         "400": {$ref: "#/components/responses/InvalidRequest"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -2731,7 +2731,7 @@ paths:
                 agreement: agreed
                 applied_index: 91
                 boot: 3
-                build: 0.4.0
+                build: 0.5.0
                 cluster_clock_ms: 81234
                 cluster_id: 5b0c1f8e7d6a49b2a3c4d5e6f7081920
                 commit_index: 91
@@ -2752,7 +2752,7 @@ paths:
                 state_hash: 9d5ed678fe57bcca610140957afab571
                 state_nodes_max: 10000000
                 term: 4
-                version: 0.4.0
+                version: 0.5.0
                 waiting_requests: 0
         "400": {$ref: "#/components/responses/InvalidRequest"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
@@ -2771,7 +2771,7 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Version"}
-              example: {version: 0.4.0, build: 0.4.0, api: [v1], feature_level: 5, cluster_feature_level: 5}
+              example: {version: 0.5.0, build: 0.5.0, api: [v1], feature_level: 6, cluster_feature_level: 6}
         "400": {$ref: "#/components/responses/InvalidRequest"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "429": {$ref: "#/components/responses/Overloaded"}

@@ -80,20 +80,20 @@ import Testing
         for index in 0..<3 {
             try eventually("the level rises at \(index)", within: 30_000) {
                 let version = try cluster.client(index).request("GET", "/v1/version").body
-                return version.contains("\"cluster_feature_level\":5")
+                return version.contains("\"cluster_feature_level\":6")
             }
         }
         // The level never decreases: the cap only prevents future increases.
         cluster.kill(0)
         try cluster.start(0, adding: ["--feature-level-max", "1"])
         try cluster.waitUntilReady()
-        #expect(try cluster.client(0).request("GET", "/v1/version").body.contains("\"cluster_feature_level\":5"))
+        #expect(try cluster.client(0).request("GET", "/v1/version").body.contains("\"cluster_feature_level\":6"))
         let urls = cluster.slots.map { "http://127.0.0.1:\($0.clientPort)" }.joined(separator: ",")
         let status = await ToolRun.run(["--endpoints", urls, "status"], on: try SocketTransport())
-        #expect(status.output.contains(", feature level 5\n"))
+        #expect(status.output.contains(", feature level 6\n"))
         #expect(status.output.contains("BUILD") && status.output.contains("LEVEL"))
         let list = await ToolRun.run(["--endpoints", urls, "member", "list", "--json"], on: try SocketTransport())
-        #expect(list.json["feature_level"] as? Int == 5)
+        #expect(list.json["feature_level"] as? Int == 6)
     }
 
     @Test func `a build that is too old for a cluster exits without asking to join`() throws {

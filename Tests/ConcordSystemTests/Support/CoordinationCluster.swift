@@ -65,7 +65,7 @@ extension ServerCluster {
     func waitForLeases() throws {
         for (index, slot) in slots.enumerated() {
             try eventually("\(slot.name) has leases", within: 60_000) {
-                try client(index).request("GET", "/v1/version").number("cluster_feature_level") == 5
+                try client(index).request("GET", "/v1/version").number("cluster_feature_level") == 6
                     && client(index).request("GET", "/readyz").status == 200
             }
         }

@@ -41,9 +41,12 @@ def secure_member(name: str, number: int) -> Member:
     return member
 
 
-def secure_cluster(names: str = "abc") -> list[Member]:
+def secure_cluster(names: str = "abc", programs: Path = PROGRAMS) -> list[Member]:
     """Starts members that know nothing of agents, Consul, DNS or probes, and writes a token for each of RIGHTS."""
-    members = start([secure_member(name, number) for number, name in enumerate(names)])
+    members = [secure_member(name, number) for number, name in enumerate(names)]
+    for member in members:
+        member.programs = programs
+    members = start(members)
     first = members[0].require_tokens()
     for member in members:
         member.token = first.token
@@ -80,6 +83,7 @@ class Machine:
     """A machine with an agent, which has its defaults unless flags are given."""
 
     process: Process
+    programs = PROGRAMS
 
     def __init__(self, name: str, number: int, members: Sequence[Member], *flags: str) -> None:
         self.name, self.host = name, namespace(name, number)
@@ -90,7 +94,7 @@ class Machine:
                       "--services", str(self.folder), *flags]
 
     def launch(self, *flags: str) -> Self:
-        words = [*self.wrapper, PROGRAMS / "concordd", "agent", *self.flags, *flags]
+        words = [*self.wrapper, self.programs / "concordd", "agent", *self.flags, *flags]
         self.process = Process(f"agent-{self.name}", words)
         return self
 

@@ -104,17 +104,6 @@ import Testing
         #expect(findings("let a: UnsafeRawPointer // unsafe", in: "Sources/Core/ConcordRaft/a.swift").isEmpty)
     }
 
-    /// The optimizer trusts `@_effects`, and frees a value too early if a function that "releases nothing" owns it.
-    @Test func `a function with declared effects owns none of its arguments`() {
-        expectNone(Repository.swift.flatMap(LanguageTests.ownershipFindings))
-        func findings(_ text: String) -> Int {
-            LanguageTests.ownershipFindings(SourceText(path: "a.swift", text: text)).count
-        }
-        #expect(findings("@_effects(releasenone) init(_ headers: HTTPHeaders) {") == 1)
-        #expect(findings("@_effects(releasenone)\nfunc a(\n_ b: consuming B\n) {") == 1)
-        #expect(findings("@_effects(releasenone) func a(_ b: B) {\n}\ninit(_ b: consuming B) {") == 0)
-    }
-
     @Test func `the code has no banned shortcuts or to-do comments`() {
         expectNone((Repository.swift + [Repository.package]).flatMap(LanguageTests.shortcutFindings))
     }
@@ -197,17 +186,8 @@ import Testing
         }
     }
 
-    static func ownershipFindings(_ file: SourceText) -> [Finding] {
-        file.code.indices.filter { file.code[$0].mentions("@_effects") }.compactMap { index in
-            let end = file.code[index...].firstIndex { $0.contains("{") } ?? index
-            let signature = file.code[index...end].joined(separator: " ")
-            let isOwning = !signature.mentions("func") || ["consuming", "__owned"].contains(where: signature.mentions)
-            return isOwning ? Finding(file.path, line: index + 1, "@_effects on a function that owns a value") : nil
-        }
-    }
-
     static func shortcutFindings(_ file: SourceText) -> [Finding] {
-        let shortcuts = ["try!", "as!", "fatalError(", "@testable", "unsafeFlags", "Ounchecked"]
+        let shortcuts = ["try!", "as!", "fatalError(", "@testable", "@_effects", "unsafeFlags", "Ounchecked"]
             .filter(file.text.containsBytes)
         let unfinished = ["TODO", "FIXME", "XXX", "HACK"].filter(file.text.containsBytes)
         return file.lines.indices.flatMap { index in

@@ -86,7 +86,7 @@ extension ByteOrder {
         return UInt64(bigEndian: word) &<< UInt64(truncatingIfNeeded: (start &- loaded) &* 8)
     }
 
-    @usableFromInline @_effects(releasenone) static func shortWord(_ bytes: [UInt8], from start: Int, count: Int)
+    @usableFromInline static func shortWord(_ bytes: [UInt8], from start: Int, count: Int)
         -> UInt64
     {
         var word: UInt64 = 0

@@ -7,7 +7,7 @@ extension Array where Element == UInt8 {
     }
 
     /// Whether the bytes of `range`, are exactly `other`.
-    @_effects(releasenone) package func matches(bytes other: [UInt8], in range: Range<Int>) -> Bool {
+    package func matches(bytes other: [UInt8], in range: Range<Int>) -> Bool {
         guard range.count == other.count, range.lowerBound >= 0, range.upperBound <= count else { return false }
         // Safe: both buffers live during the closures, and the range was checked above.
         return unsafe other.withUnsafeBytes { expected in
@@ -16,7 +16,7 @@ extension Array where Element == UInt8 {
     }
 
     /// The same for secrets and their digests, in a time that depends only on their length.
-    @inline(never) @_effects(releasenone) package func matches(secret other: [UInt8], in range: Range<Int>) -> Bool {
+    @inline(never) package func matches(secret other: [UInt8], in range: Range<Int>) -> Bool {
         guard range.count == other.count, range.lowerBound >= 0, range.upperBound <= count else { return false }
         // Safe: both buffers live during the closures, and the range was checked above.
         return unsafe other.withUnsafeBytes { expected in
@@ -44,7 +44,7 @@ extension Array where Element == UInt8 {
     }
 
     /// Whether the bytes from `start` on begin with `text`.
-    @_effects(releasenone) @usableFromInline package func has(_ text: StaticString, at start: Int) -> Bool {
+    @usableFromInline package func has(_ text: StaticString, at start: Int) -> Bool {
         hasInlined(text, at: start)
     }
 

@@ -2,13 +2,13 @@
 
 extension Array where Element == UInt8 {
     /// Returns the position of the first ASCII control character in `range`, or the end of the range.
-    @_effects(releasenone) package func firstControl(in range: Range<Int>) -> Int {
+    package func firstControl(in range: Range<Int>) -> Int {
         first(in: range) { word in ~word & ((word &- repeated(0x20)) | ((word ^ repeated(0x7F)) &- repeated(1))) }
     }
 
     /// Returns the position of the first byte in `range` that is not printable ASCII, or is a quotation mark or a
     /// backslash. Returns the end of the range if there is none.
-    @_effects(releasenone) package func firstUnquotable(in range: Range<Int>) -> Int {
+    package func firstUnquotable(in range: Range<Int>) -> Int {
         first(in: range) { word in
             let quotes = (word ^ repeated(UInt8(ascii: "\""))) &- repeated(1)
             let backslashes = (word ^ repeated(UInt8(ascii: "\\"))) &- repeated(1)
@@ -59,10 +59,10 @@ extension Array where Element == UInt8 {
 extension Array where Element == UInt8 {
     /// Returns the position of the first byte in `range` that is not a lower-case letter, a digit or one of `-./:`, which
     /// make up most paths. Returns the end of the range if there is none.
-    @_effects(releasenone) package func firstUnusual(in range: Range<Int>) -> Int { first(in: range, marks: unusual) }
+    package func firstUnusual(in range: Range<Int>) -> Int { first(in: range, marks: unusual) }
 
     /// Like `firstUnusual`, but stops at a slash too.
-    @_effects(releasenone) package func firstUnusualOrSlash(in range: Range<Int>) -> Int {
+    package func firstUnusualOrSlash(in range: Range<Int>) -> Int {
         first(in: range) { unusual($0) | (($0 ^ repeated(UInt8(ascii: "/"))) &- repeated(1)) }
     }
 }

@@ -81,7 +81,7 @@
         return digits
     }
 
-    @usableFromInline @_effects(releasenone)
+    @usableFromInline
     static func store(_ value: UInt64, digits: Int, at target: UnsafeMutableRawPointer) {
         var rest = value
         var position = digits

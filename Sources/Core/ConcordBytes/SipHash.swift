@@ -3,7 +3,7 @@
 /// The key is fixed so that every member computes the same hash. The hash detects differences between records but does
 /// not authenticate them.
 package enum SipHash128 {
-    @_effects(releasenone) package static func hash(_ bytes: [UInt8]) -> UInt128 {
+    package static func hash(_ bytes: [UInt8]) -> UInt128 {
         var stream = SipHashStream()
         let whole = bytes.count & ~7
         stream.addWords(of: bytes, count: whole)
@@ -36,7 +36,7 @@ package enum SipHash128 {
     }
 
     /// Adds `count` bytes from `start`, prefixed with their length and zero-padded to a whole number of words.
-    @_effects(releasenone) package mutating func add(_ bytes: [UInt8], from start: Int, count: Int) {
+    package mutating func add(_ bytes: [UInt8], from start: Int, count: Int) {
         addInlined(bytes, from: start, count: count)
     }
 
@@ -66,7 +66,7 @@ package enum SipHash128 {
     }
 
     /// Takes the state in registers, so that the caller need not store it.
-    @usableFromInline @_effects(readnone)
+    @usableFromInline
     static func finish(_ v0: UInt64, _ v1: UInt64, _ v2: UInt64, _ v3: UInt64, last: UInt64) -> UInt128 {
         var stream = SipHashStream()
         (stream.v0, stream.v1, stream.v2, stream.v3) = (v0, v1, v2, v3)

@@ -55,12 +55,12 @@ public import ConcordBytes
     }
 
     /// Returns where in `head` the value of the first header with this lowercase name is.
-    @_effects(releasenone) package func range(ofFirst name: StaticString) -> Range<Int>? {
+    package func range(ofFirst name: StaticString) -> Range<Int>? {
         fields.first { $0.has(name, in: head) }?.value
     }
 
     /// Returns the number of headers with this lowercase name.
-    @_effects(releasenone) package func count(_ name: StaticString) -> Int {
+    package func count(_ name: StaticString) -> Int {
         var found = 0
         for field in fields where field.has(name, in: head) {
             found += 1

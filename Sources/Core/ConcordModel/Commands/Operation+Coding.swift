@@ -24,7 +24,7 @@ extension Operation {
     }
 
     /// About the size of the encoding, so that a buffer seldom has to grow after a value is in it.
-    @_effects(releasenone) package func expectedBytes() -> Int {
+    package func expectedBytes() -> Int {
         switch self {
         case .put(let put): return 48 + put.joined.storage.count
         case .etcd(.transaction(let transaction)):

@@ -56,7 +56,7 @@ package struct EtcdRangeSet: Sendable {
     }
 
     /// The same as `covers(EtcdRange(key))`, without building the bounds.
-    @_effects(releasenone) package func contains(_ key: [UInt8]) -> Bool {
+    package func contains(_ key: [UInt8]) -> Bool {
         func isAbove(_ bound: Key) -> Bool {
             bound.storage[0] > Key.etcdMark
                 || ByteOrder.compare(bound.storage, from: 1, bound.count - 1, key, key.count) > 0

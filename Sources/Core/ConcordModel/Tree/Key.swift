@@ -57,7 +57,7 @@ import ConcordBytes
     }
 
     /// Whether this key lies strictly below `ancestor`.
-    @_effects(releasenone) package func isBelow(_ ancestor: Key) -> Bool {
+    package func isBelow(_ ancestor: Key) -> Bool {
         count > ancestor.count && storage[ancestor.count] == Key.separator
             && ByteOrder.compare(storage, ancestor.count, ancestor.storage, ancestor.count) == 0
     }

@@ -33,18 +33,18 @@ package final class Identity: Sendable {
 
     @inline(__always) func allows(_ right: Right) -> Bool { allows(right.scope, right.level, right.path) }
 
-    @_effects(releasenone) package func allows(_ scope: Right.Scope, _ level: Right.Level, _ path: Key) -> Bool {
+    package func allows(_ scope: Right.Scope, _ level: Right.Level, _ path: Key) -> Bool {
         if let merged { return merged.includes(scope, level, path) }
         for position in roles.indices where roles[position].paths.includes(scope, level, path) { return true }
         return isUnrestricted
     }
 
-    @_effects(releasenone) func allows(_ level: Right.Level, onEtcdKey key: [UInt8]) -> Bool {
+    func allows(_ level: Right.Level, onEtcdKey key: [UInt8]) -> Bool {
         for position in roles.indices where roles[position].etcdRanges[level].contains(key) { return true }
         return false
     }
 
-    @_effects(releasenone) func hasEtcdRight(_ level: Right.Level) -> Bool {
+    func hasEtcdRight(_ level: Right.Level) -> Bool {
         for position in roles.indices where !roles[position].etcdRanges[level].isEmpty { return true }
         return false
     }

@@ -41,7 +41,7 @@ struct RightIndex: Sendable {
     }
 
     /// Follows `Right.includes`.
-    @_effects(releasenone) private static func covers(_ held: Key, _ path: Key, in scope: Right.Scope) -> Bool {
+    private static func covers(_ held: Key, _ path: Key, in scope: Right.Scope) -> Bool {
         guard held.count <= path.count, ByteOrder.compare(held.storage, held.count, path.storage, held.count) == 0
         else {
             return false
@@ -50,7 +50,7 @@ struct RightIndex: Sendable {
     }
 
     /// A path is compared as if it ended in a separator, so that it comes directly before its descendants.
-    @_effects(releasenone) private static func precedes(_ one: Key, _ other: Key, in scope: Right.Scope) -> Bool {
+    private static func precedes(_ one: Key, _ other: Key, in scope: Right.Scope) -> Bool {
         let common = min(one.count, other.count)
         let order = ByteOrder.compare(one.storage, common, other.storage, common)
         guard order == 0, one.count != other.count else { return order < 0 }

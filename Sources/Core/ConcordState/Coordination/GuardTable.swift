@@ -55,7 +55,7 @@ struct GuardTable: Sendable {
         }
     }
 
-    @_effects(releasenone) private func isGuarded(_ path: Key) -> Bool {
+    private func isGuarded(_ path: Key) -> Bool {
         var isGuarded = false
         forEachGuard(atOrAbove: path) { _ in isGuarded = true }
         return isGuarded

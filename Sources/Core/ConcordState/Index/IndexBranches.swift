@@ -27,7 +27,7 @@ struct IndexBranches: Sendable {
 
     // MARK: Lookup
 
-    @inline(never) @_effects(releasenone)
+    @inline(never)
     borrowing func leaf(of bytes: [UInt8], _ count: Int) -> UInt32 {
         var slot = root
         for _ in 0..<height {

@@ -35,7 +35,7 @@ package struct OrderedIndex<Record: IndexedRecord>: Sendable {
 // MARK: - Lookup
 
 extension OrderedIndex {
-    @_effects(releasenone) package borrowing func find(_ bytes: [UInt8], _ count: Int) -> Location? {
+    package borrowing func find(_ bytes: [UInt8], _ count: Int) -> Location? {
         let leaf = branches.leaf(of: bytes, count)
         let (position, found) = leaves.read(leaf) { $0.search(bytes, count) }
         return found ? Location(leaf: leaf, position: position) : nil

@@ -29,7 +29,6 @@ package struct SortedRun<Record: IndexedRecord>: Blankable {
     ///
     /// The attribute states that a search frees nothing, which the compiler cannot see through `ByteOrder`. Without
     /// it, every lookup retains and releases all arrays of each node on its path.
-    @_effects(releasenone)
     borrowing func search(_ bytes: [UInt8], _ count: Int) -> (position: Int, found: Bool) {
         let shared = Swift.min(prefix.count, count)
         let order = ByteOrder.compare(bytes, shared, prefix, prefix.count)

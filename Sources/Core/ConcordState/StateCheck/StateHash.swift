@@ -35,7 +35,7 @@ enum StateHash {
             modifyRevision: node.modifyRevision, version: node.version)
     }
 
-    @_effects(releasenone) static func digest(
+    static func digest(
         of body: Body, isCounted: Bool, createRevision: UInt64, modifyRevision: UInt64, version: UInt64
     ) -> UInt128 {
         var stream = SipHashStream()
@@ -67,7 +67,7 @@ enum StateHash {
 
     /// - Parameter after: the digest of the node version the event wrote; 0 for a deletion.
     /// - Parameter before: the digest of the node version it replaced; 0 for a creation.
-    @_effects(releasenone) static func digest(of event: RetainedEvent, after: UInt128, before: UInt128) -> UInt128 {
+    static func digest(of event: RetainedEvent, after: UInt128, before: UInt128) -> UInt128 {
         var stream = SipHashStream()
         stream.add(Tag.event | UInt64(event.cause.rawValue) << 8 | (event.isCounted ? 1 << 16 : 0))
         stream.add(event.revision)
@@ -100,7 +100,7 @@ enum StateHash {
             modifyRevision: event.previousRevision, version: event.isDeletion ? event.version : event.version - 1)
     }
 
-    @_effects(releasenone) static func digest(of record: OutcomeRecord) -> UInt128 {
+    static func digest(of record: OutcomeRecord) -> UInt128 {
         var stream = begin(record.outcome, operationHash: record.operationHash, storedAt: record.storedAt)
         stream.add(record.key, from: 0, count: record.key.count)
         return finish(stream, with: record.outcome.stepResults)
@@ -150,7 +150,7 @@ enum StateHash {
         return stream.finish()
     }
 
-    @_effects(releasenone) static func digest(of client: ClientRecord) -> UInt128 {
+    static func digest(of client: ClientRecord) -> UInt128 {
         var stream = SipHashStream()
         stream.add(Tag.client)
         stream.add(client.done)
@@ -171,7 +171,7 @@ enum StateHash {
         return stream.finish()
     }
 
-    @_effects(releasenone) static func digest(of lease: LeaseRecord) -> UInt128 {
+    static func digest(of lease: LeaseRecord) -> UInt128 {
         var stream = SipHashStream()
         stream.add(
             Tag.lease | (lease.isRenewable ? 1 << 8 : 0) | (lease.process.isEmpty ? 0 : 1 << 9)
@@ -199,7 +199,7 @@ enum StateHash {
         return stream.finish()
     }
 
-    @_effects(releasenone) static func digest(of lock: LockRecord) -> UInt128 {
+    static func digest(of lock: LockRecord) -> UInt128 {
         var stream = SipHashStream()
         stream.add(Tag.lock | (lock.value == nil ? 0 : 1 << 8) | (lock.grantedAt == 0 ? 0 : 1 << 9))
         stream.add(lock.lease.rawValue)

@@ -315,7 +315,7 @@ extension Tree {
 }
 
 extension OrderedIndex<DirectoryRecord> {
-    @inline(never) @_effects(releasenone) fileprivate func counters(of body: Body) -> ChildCounters? {
+    @inline(never) fileprivate func counters(of body: Body) -> ChildCounters? {
         find(body.bytes, body.keyCount).map { read($0) { $0.counters } }
     }
 }

@@ -24,6 +24,25 @@ import Testing
         #expect(figures(failures: 42, pause: 1500, leaders: 3).losses(against: etcd) == ["leaders"])
     }
 
+    @Test func `a holder that stops in any run loses a bulk row, whatever etcd's holders do`() {
+        var good = figures(failures: 0, pause: 100, leaders: 0)
+        var bad = good
+        bad.stoppedHoldersCount = 1
+        #expect(bad.losses(against: good) == [])
+        good.bulkWritesCount = 40
+        bad.bulkWritesCount = 40
+        #expect(good.losses(against: good) == [])
+        #expect(Figures(medianOf: [bad, good, good]).losses(against: bad) == ["holders"])
+    }
+
+    @Test func `an abandoned lease may last twice its TTL`() {
+        var own = figures(failures: 0, pause: 100, leaders: 0)
+        own.abandonedLifetime = .seconds(10)
+        #expect(own.losses(against: own) == [])
+        own.abandonedLifetime = .milliseconds(10_001)
+        #expect(Figures(medianOf: [own]).losses(against: own) == ["expiry"])
+    }
+
     @Test func `each figure has its own median`() {
         let runs = [
             figures(failures: 5, pause: 900, leaders: 0), figures(failures: 90, pause: 300, leaders: 1),

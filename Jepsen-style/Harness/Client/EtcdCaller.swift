@@ -29,6 +29,13 @@ final class EtcdCaller: Sendable {
 
     func authenticate(with secret: String) { token.withLock { $0 = secret } }
 
+    /// Returns a caller with the same token and connections of its own.
+    func another() -> EtcdCaller {
+        let caller = EtcdCaller()
+        if let secret = token.withLock({ $0 }) { caller.authenticate(with: secret) }
+        return caller
+    }
+
     /// - Parameter ports: the members, in the order in which to try them.
     func put(_ key: String, _ value: [UInt8], at ports: [UInt16], within time: Duration) -> Result {
         call("KV/Put", Self.putRequest(key, value), at: ports, within: time)
@@ -43,6 +50,24 @@ final class EtcdCaller: Sendable {
         let hasVersionOne = Protobuf.field(3, Array("absent".utf8)) + [4 << 3, 1]
         let put = Protobuf.field(2, Self.putRequest("absent", value))
         return call("KV/Txn", Protobuf.field(1, hasVersionOne) + Protobuf.field(2, put), at: ports, within: time)
+    }
+
+    /// - Returns: the new lease's ID.
+    func grant(_ ttl: Duration, at ports: [UInt16], within time: Duration) -> UInt64? {
+        let request = Protobuf.field(1, integer: UInt64(ttl.components.seconds))
+        return call("Lease/LeaseGrant", request, at: ports, within: time).message?.integer(2)
+    }
+
+    /// - Returns: whether the lease is alive, or `nil` without an answer.
+    func renew(_ lease: UInt64, at ports: [UInt16], within time: Duration) -> Bool? {
+        call("Lease/LeaseKeepAlive", Protobuf.field(1, integer: lease), at: ports, within: time).message.map {
+            Int64(bitPattern: $0.integer(3)) > 0
+        }
+    }
+
+    /// Puts an empty value that ends with the lease.
+    func attach(_ key: String, to lease: UInt64, at ports: [UInt16], within time: Duration) -> Result {
+        call("KV/Put", Self.putRequest(key, []) + Protobuf.field(3, integer: lease), at: ports, within: time)
     }
 
     func status(at port: UInt16) -> Status? {
@@ -124,7 +149,9 @@ struct Protobuf {
         varint(number << 3 | 2) + varint(bytes.count) + bytes
     }
 
-    static func varint(_ number: Int) -> [UInt8] {
+    static func field(_ number: Int, integer: UInt64) -> [UInt8] { varint(number << 3) + varint(integer) }
+
+    static func varint(_ number: some BinaryInteger) -> [UInt8] {
         number < 128 ? [UInt8(number)] : [UInt8(number & 127 | 128)] + varint(number >> 7)
     }
 

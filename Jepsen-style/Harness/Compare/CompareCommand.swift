@@ -21,7 +21,9 @@ package struct CompareCommand: Sendable {
         discussion: """
             Both have their default settings, and get the same puts through etcd's API. Concord loses a row by a pause \
             above 1.25 times etcd's plus 250 ms, by failures above etcd's plus 1 % of the requests, or by two more \
-            changes of leader. A lost row runs twice more, and the medians decide. The exit code is 1 if a row is lost.
+            changes of leader. It also loses if a lease holder stops beside bulk writes, or if a limping leader lets a \
+            lease last twice its TTL. A lost row runs twice more, and the medians decide. \
+            The exit code is 1 if a row is lost.
 
             The rows are \(ComparedCondition.all.map(\.name).joined(separator: ", ")).
             """,
@@ -88,24 +90,38 @@ package struct CompareCommand: Sendable {
                 let cells = Self.cells(figures)
                 StandardStream.error.write(
                     "measured    \(rows[side.row].condition.name), \(side.kind): \(cells[0]) failed, "
-                        + "a pause of \(cells[1]), \(cells[2]) changes of leader\n")
+                        + "a pause of \(cells[1]), \(cells[2]) changes of leader, \(cells[3]) holders stopped"
+                        + (Self.remark(figures).map { ", \($0.name) \($0.value)\n" } ?? "\n"))
             }
         }
     }
 
     private static func cells(_ figures: Figures) -> [String] {
-        ["\(figures.failuresCount)", "\(Int(figures.pause / .milliseconds(1))) ms", "\(figures.leaderChangesCount)"]
+        [
+            "\(figures.failuresCount)", "\(Int(figures.pause / .milliseconds(1))) ms", "\(figures.leaderChangesCount)",
+            "\(figures.stoppedHoldersCount)",
+        ]
+    }
+
+    /// The figure that only some rows have.
+    private static func remark(_ figures: Figures) -> (name: String, value: String)? {
+        if let count = figures.bulkWritesCount { return ("bulk writes:", "\(count)") }
+        return figures.abandonedLifetime.map { ("abandoned lease:", "\(Int($0 / .milliseconds(1))) ms") }
     }
 
     private static func table(_ rows: [Row]) -> String {
         var lines = [
-            "| condition | failed requests | etcd | longest pause | etcd | changes of leader | etcd | result |",
-            "|---|--:|--:|--:|--:|--:|--:|---|",
+            "| condition | failed requests | etcd | longest pause | etcd | changes of leader | etcd "
+                + "| stopped holders | etcd | result |",
+            "|---|--:|--:|--:|--:|--:|--:|--:|--:|---|",
         ]
         for row in rows {
             let figures = zip(cells(row.figures(.concord)), cells(row.figures(.etcd))).flatMap { [$0, $1] }
             var result = row.losses.isEmpty ? "not lost" : "LOST: " + row.losses.joined(separator: ", ")
             if row.runs[.concord]?.count != 1 { result += " (median of 3)" }
+            if let own = remark(row.figures(.concord)), let other = remark(row.figures(.etcd)) {
+                result += "; \(own.name) \(own.value), etcd \(other.value)"
+            }
             lines.append("| " + ([row.condition.title] + figures + [result]).joined(separator: " | ") + " |")
         }
         return lines.joined(separator: "\n") + "\n"

@@ -110,7 +110,7 @@ final class ComparedCluster: Sendable {
     func measure(for time: Duration) throws -> Figures {
         var largeBytes: Int?
         if case .link(_, let bytes) = condition.trouble { largeBytes = bytes }
-        let load = ScheduledLoad(client: client, observer: system.control, ports: ports, time: time)
+        let load = try ScheduledLoad(client: client, observer: system.control, ports: ports, time: time)
         load.start(largeBytes: largeBytes)
         let hits = Result { try disturb(load) }
         let figures = load.finish()
@@ -135,6 +135,12 @@ final class ComparedCluster: Sendable {
             let fault = cluster.proxy.inject(link, on: cluster.routes)
             load.wait(until: load.time + ScheduledLoad.deadline)
             return cluster.proxy.heal(fault)
+        case .bulk(let link):
+            let fault = cluster.proxy.inject(link, on: cluster.routes)
+            load.startBulkWriters()
+            load.wait(until: load.time + ScheduledLoad.deadline)
+            return cluster.proxy.heal(fault)
+        case .limping: return limp(load)
         case .snapshot(let link): return try sendSnapshot(over: link, load)
         case .starvation: return try starve(load)
         case .restarts: return try restartInTurn(load)
@@ -163,6 +169,23 @@ final class ComparedCluster: Sendable {
             throw RunError("\(directory): the follower caught up without a snapshot")
         }
         return cluster.proxy.heal(fault)
+    }
+
+    /// The stalls grow slowly, so that an adaptive timeout can get used to them. They go on if the member stops leading.
+    private func limp(_ load: ScheduledLoad) -> Int {
+        let member = leader()
+        load.abandonLease(at: load.time / 3, through: members.filter { $0 != member }.map { ports[$0] })
+        var stall = Duration.milliseconds(100)
+        var stopsCount = 0
+        while load.elapsed < load.time {
+            cluster.pause(member)
+            load.wait(until: load.elapsed + stall)
+            if cluster.isStopped(member) { stopsCount += 1 }
+            cluster.resume(member)
+            load.wait(until: load.elapsed + .milliseconds(50))
+            stall = min(stall * 6 / 5, .milliseconds(1400))
+        }
+        return stopsCount
     }
 
     /// Each system brings 15 busy processes for each processor, and the two run at the same time.

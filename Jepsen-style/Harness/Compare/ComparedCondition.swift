@@ -6,6 +6,10 @@ struct ComparedCondition: Sendable {
         case link(LinkProxy.Link, valueBytes: Int)
         /// A follower starts that needs a snapshot. After two thirds of the time, the other follower is killed.
         case snapshot(LinkProxy.Link)
+        /// Several clients write large values without a pause.
+        case bulk(LinkProxy.Link)
+        /// The first leader runs only briefly between stalls that grow.
+        case limping
         case starvation
         case restarts
     }
@@ -28,9 +32,13 @@ struct ComparedCondition: Sendable {
         .init("snapshot-3", "3 Mbit/s, snapshot of 5 MB", .snapshot(megabits(3))),
         .init("values-20", "20 Mbit/s, values of 1 MB", .link(megabits(20), valueBytes: 1_000_000)),
         .init("snapshot-20", "20 Mbit/s, snapshot of 5 MB", .snapshot(megabits(20))),
+        .init("bulk-3", "3 Mbit/s, bulk writes", .bulk(megabits(3))),
+        .init("bulk-10", "10 Mbit/s, bulk writes", .bulk(megabits(10))),
+        .init("bulk-20", "20 Mbit/s, bulk writes", .bulk(megabits(20))),
         .init("loss-30", "30 ms, 1 % loss, values of 100 kB", .link(.distant(.milliseconds(30)), valueBytes: 100_000)),
         .init(
             "loss-150", "150 ms, 1 % loss, values of 100 kB", .link(.distant(.milliseconds(150)), valueBytes: 100_000)),
+        .init("limping", "limping leader", .limping),
         .init("starved", "starved processors", .starvation),
         .init("restarts", "rolling restarts", .restarts),
     ]

@@ -96,7 +96,7 @@ struct DescriptorNemesis: Nemesis {
 
 extension LocalCluster {
     /// Whether the kernel reports a member's process as stopped.
-    fileprivate func isStopped(_ index: Int) -> Bool {
+    func isStopped(_ index: Int) -> Bool {
         processID(index).map { HostTools.text(of: "/proc/\($0)/stat").contains(") T ") } ?? false
     }
 }

@@ -38,6 +38,31 @@ import Testing
         return state
     }
 
+    /// A token has a lease, a client and an idempotency key.
+    static var chargedState: StateMachine {
+        var state = StateMachine()
+        state.beginEntry(epoch: Epoch(1), clock: 258)
+        let digest = [UInt8](repeating: 7, count: AccessLimits.digestBytes)
+        for operation in [Operation.raiseFeatureLevel(6), .access(.initialize(id: [0x61], digest: digest, .closed))] {
+            _ = state.apply(Command(operation: operation, principal: Principal.local.bytes))
+        }
+        let commands: [(Operation, IdempotencyToken)] = [
+            (.changeSettings([SettingValue(.clientsMax, 9)]), .key([0x6B])),
+            (.lease(.grant(ttlMilliseconds: 10_000)), .client(ClientRequestID(client: 5, sequence: 1, done: 0))),
+        ]
+        for (operation, retry) in commands {
+            _ = state.apply(
+                Command(operation: operation, retry: retry, principal: Principal(token: [0x61], digest: digest).bytes))
+        }
+        return state
+    }
+
+    @Test func `an image with charged records matches its golden bytes`() throws {
+        let state = Self.chargedState
+        #expect([SharedPool.leases, .clients, .idempotencyKeys].map { state.heaviestUser(of: $0)?.held } == [1, 1, 1])
+        try GoldenFile("shares-image").verify(imageOf: state, named: "shares")
+    }
+
     @Test func `an image with a room and a used quota matches its golden bytes`() throws {
         let state = Self.state
         #expect(state.quotas.map(\.writtenBytes) == [163])

@@ -136,7 +136,7 @@ func knownKinds(_ decode: (UInt8) throws(ByteError) -> Void) -> Set<UInt8> {
             "access-image", "capacity-image", "commands", "consensus", "consul-image", "entries", "etcd-image",
             "handshake",
             "health-image", "lease-image", "machine-image", "operations", "peer-messages", "schedule-image",
-            "state-image",
+            "shares-image", "state-image",
             "topics-image",
             "zookeeper-image",
         ]

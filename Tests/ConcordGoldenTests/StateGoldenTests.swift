@@ -187,7 +187,7 @@ import Testing
         var kinds: Set<UInt8> = []
         for state in [
             Self.state(level: 3), Self.topicsState, Self.accessState, Self.zooKeeperState, EtcdGoldenTests.state,
-            CapacityGoldenTests.state,
+            CapacityGoldenTests.state, CapacityGoldenTests.chargedState,
         ] {
             var writer = StateImageWriter(state)
             while let record = writer.next(bytes: 1) { kinds.insert(record[0]) }

@@ -80,7 +80,7 @@ import Testing
 
     /// Level 1 builds can read only version 1.
     @Test func `an image uses the format version that all members can read`() throws {
-        for (level, version) in [(UInt16(1), UInt8(1)), (2, 2), (3, 3), (4, 4), (5, 5), (6, 5)] {
+        for (level, version) in [(UInt16(1), UInt8(1)), (2, 2), (3, 3), (4, 4), (5, 5), (6, 6)] {
             var machine = machine(level: level)
             _ = reportInfo(&machine, 1)
             let image = machine.image(pieceBytes: 1 << 20)

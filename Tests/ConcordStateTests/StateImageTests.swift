@@ -124,8 +124,8 @@ import Testing
 
     @Test func `an image in a newer format is reported as newerVersion`() {
         var image = StateImageTests.scenario.image(pieceBytes: 1 << 20)[0]
-        image[1] = 6
-        #expect(throws: StateImageError.newerVersion(6)) { try StateMachine.read([image]) }
+        image[1] = 7
+        #expect(throws: StateImageError.newerVersion(7)) { try StateMachine.read([image]) }
     }
 
     /// Reads an image after patching its state hash to match its contents.

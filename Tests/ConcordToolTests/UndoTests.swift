@@ -117,6 +117,18 @@ import Testing
         #expect(member.values == before)
     }
 
+    @Test(arguments: [10_000, 3]) func `an undo fits a quota that holds its result`(changesMax: Int) async throws {
+        await arrange("put /a --container")
+        for number in 1..<7 { await arrange("put /a/old\(number) v") }
+        let good = await arrange("put /a/old0 v")
+        let before = member.values
+        for number in 0..<7 { await arrange("put /a/new\(number) v", "rm /a/old\(number)") }
+        await arrange("quota set /a/ --keys 9")
+        send("PUT", "/v1/cluster/settings", #"{"settings":{"nodes_changed_max":\#(changesMax)}}"#)
+        await arrange("undo /a --to \(good) --yes")
+        #expect(member.values == before)
+    }
+
     @Test func `ephemeral nodes are neither brought back nor touched`() async throws {
         let lease = try lease()
         await arrange("put /a/taken/child v -p")

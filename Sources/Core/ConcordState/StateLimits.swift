@@ -102,4 +102,19 @@ package enum StateLimits {
     package static let nodesPerExpiryMax: UInt64 = 500
     /// Message deadlines are rounded up to a multiple of this, so that many messages share one expiry command.
     package static let messageExpiryMilliseconds: UInt64 = 1000
+
+    /// A full pool has a margin of an eighth for its lighter users.
+    static let limitPerMargin: UInt64 = 8
+    /// An account may hold this many times what is free of the margin. At the limit, that is half of the pool.
+    static let heldPerFreeMax: UInt64 = 4
+    /// The margin of a small pool.
+    static let marginRecordsMin: UInt64 = 64
+    /// The retry records that each caller's administration may have, however full the tables are.
+    static let administrationRecords: UInt64 = 1024
+    /// What one of these records stands for in a pool of bytes.
+    static let sharedRecordBytes: UInt64 = 512
+    /// No pool is larger.
+    static let heldMax: UInt64 = 1 << 41
+    /// A quota remembers at most this many minutes' worth of writes, so it refuses for at most one minute.
+    static let writtenMinutesMax: UInt64 = 2
 }

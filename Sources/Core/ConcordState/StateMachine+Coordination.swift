@@ -12,7 +12,7 @@ extension StateMachine {
     @inline(__always) func change(_ cause: EventCause, wallMilliseconds: UInt64) -> ChangeContext {
         ChangeContext(
             revision: revision.rawValue + 1, wallMilliseconds: wallMilliseconds, cause: cause,
-            stateBytes: stateBytes, clock: clock, featureLevel: featureLevel)
+            stateBytes: stateBytes, clock: clock, featureLevel: featureLevel, sender: sender)
     }
 
     /// Checks that a write presents the required fencing tokens. Leader operations are exempt, so lease expiry deletes
@@ -47,7 +47,7 @@ extension StateMachine {
         switch operation {
         case .grant(let ttlMilliseconds, let process):
             let change = change(.client, wallMilliseconds: wallMilliseconds)
-            _ = try tree.leases.grant(
+            _ = try tree.grantLease(
                 ttlMilliseconds: ttlMilliseconds, owner: tokenID(of: command), process: process, settings, change)
             revision = Revision(change.revision)
             return outcome(.leaseGranted, number: ttlMilliseconds)
@@ -108,6 +108,9 @@ extension StateMachine {
                 locks.endClaim(of: lease, on: claim.path, claim.position, &tree.leases, change, ending: ending)
             }
             tree.leases.remove(lease)
+            if tree.charges.records.count > 0 {
+                tree.charges.release(lease.isEtcd ? .etcdLeases : .leases, lease.recordKey)
+            }
             if !lease.isEtcd || !nodes.isEmpty { revision = Revision(change.revision) }
         }
         guard !bound.isEmpty else { return }
@@ -145,14 +148,14 @@ extension StateMachine {
         case .set(let path, let lock):
             try tree.checkKeyAndValue(lock, valueCount: 0, settings)
             if !path.isRoot { try tree.checkKeyAndValue(path, valueCount: 0, settings) }
-            guard guards.lock(guarding: path) != nil || guards.records.count < StateLimits.guardsMax else {
-                throw RefusalError(.limitExceeded, number: StateLimits.guardsMax)
-            }
+            if guards.lock(guarding: path) == nil { try checkShare(of: .guards) }
             func size(_ lock: Key) -> UInt64 { UInt64(path.bytes.count + lock.bytes.count) + StateLimits.claimBytes }
             try change.checkStateSize(added: size(lock), removed: guards.lock(guarding: path).map(size) ?? 0, settings)
             guards.set(path, lock: lock)
+            tree.charges.charge(.guards, path.bytes, to: sender.account)
         case .remove(let path):
             guard guards.remove(path) else { throw RefusalError(.notFound) }
+            tree.charges.release(.guards, path.bytes)
         }
         revision = Revision(change.revision)
         return outcome(.guardChanged, number: nil)

@@ -30,7 +30,9 @@ extension StateMachine {
         }
         beginEntry(epoch: epoch, clock: clock)
         idempotency.origins = OriginTable()
+        let reserve = reserveLevels
         set(Room.unlimited)
+        settleReserve(since: reserve, by: nil)
         membership.resetForNewCluster(members)
     }
 }

@@ -31,6 +31,8 @@ package struct StateMachine: Sendable {
     package private(set) var nextTokenExpiry: UInt64?
     /// Derived, so neither hashed nor serialized.
     var writers = KnownCallers()
+    /// Is set only while a command is applied.
+    var sender = Sender()
     @Indirect var topics = TopicTable()
     var idempotency = IdempotencyTables()
     package internal(set) var membership = Membership()
@@ -138,10 +140,12 @@ extension StateMachine {
     /// The removal is a revision of its own, so that the command's outcome and its replay show only the command.
     @inline(__always) private mutating func removeEmptiedContainers(after command: Command) {
         guard tree.deadlines.next == 0, command.operation != .expireNodes else { return }
+        let reserve = reserveLevels
         enforceRetention(added: removeNodes(dueAt: 0, wallMilliseconds: command.wallMilliseconds))
+        settleReserve(since: reserve, by: nil)
     }
 
-    private enum Execution {
+    enum Execution {
         case outcome(Outcome)
         /// A write that has made the current revision.
         case nodeWrite(NodeWriteResult)
@@ -180,7 +184,12 @@ extension StateMachine {
             }
         }
         let added = tree.history.next
-        let execution = applyOnce(command, isAnswered: isAnswered)
+        let execution: Execution
+        if isAccessEnabled, hasShares {
+            execution = applyCharged(command, isAnswered: isAnswered)
+        } else {
+            execution = applyOnce(command, isAnswered: isAnswered)
+        }
         if let origin = command.origin { idempotency.origins.store(stored(execution), for: origin, clock: clock) }
         enforceRetention(added: tree.history.next - added)
         return execution
@@ -195,6 +204,10 @@ extension StateMachine {
         return outcome
     }
 
+    @inline(never) private mutating func applyCharged(_ command: Command, isAnswered: Bool) -> Execution {
+        charging(command) { $0.applyOnce(command, isAnswered: isAnswered) }
+    }
+
     /// Applies a command, or replays its outcome if its idempotency token has been seen before.
     @inline(__always) private mutating func applyOnce(_ command: Command, isAnswered: Bool) -> Execution {
         // Rights come first, so that a replay is shown only to a caller who may still send the operation.
@@ -206,7 +219,8 @@ extension StateMachine {
     }
 
     @inline(never) private mutating func applyDeduplicated(_ command: Command) -> Execution {
-        switch idempotency.lookUp(command.retry, of: command.operation, clock: clock, settings) {
+        let account = retryAccount(for: command.operation)
+        switch idempotency.lookUp(command.retry, of: command.operation, for: account, clock: clock, settings) {
         case .refused(let refused): return .outcome(refuse(command, refused))
         case .known(let stored): return .outcome(replay(stored, to: command))
         case .fresh(let place):
@@ -254,6 +268,7 @@ extension StateMachine {
                 throw RefusalError(.invalidRequest, number: UInt64(featureLevel))
             }
             featureLevel = level
+            if hasShares { tree.quotas.capDebts(at: clock) }
             return .outcome(settingsChanged)
         case .changeMembers(let change):
             return .outcome(membershipChanged(.memberChangeBegun, try membership.begin(change)))
@@ -266,14 +281,13 @@ extension StateMachine {
         case .lock(let lock): return .outcome(try perform(lock, wallMilliseconds: command.wallMilliseconds))
         case .pathGuard(let pathGuard):
             return .outcome(try perform(pathGuard, wallMilliseconds: command.wallMilliseconds))
-        case .transaction(let transaction): return .outcome(perform(transaction, of: command))
         case .topic(let topic): return .outcome(try perform(topic, change))
         case .access(let change): return .outcome(try perform(change))
-        case .zooKeeper(let operation): return .outcome(try perform(operation, of: command))
-        case .etcd(let operation):
-            return .outcome(
-                try perform(operation, wallMilliseconds: change.wallMilliseconds, isAnswered: isAnswered))
-        case .consul(let operation): return .outcome(try perform(operation, of: command, isAnswered: isAnswered))
+        case .transaction, .zooKeeper, .etcd, .consul:
+            let outcome = try judgingNetEffect(of: command.operation) { state throws(RefusalError) in
+                try state.perform(compound: command, isAnswered: isAnswered)
+            }
+            return .outcome(outcome)
         case .expireNodes:
             let count = removeNodes(dueAt: clock, wallMilliseconds: command.wallMilliseconds)
             return .outcome(outcome(.nodesExpired, number: count))
@@ -281,6 +295,17 @@ extension StateMachine {
         }
         revision = Revision(change.revision)
         return .nodeWrite(done)
+    }
+
+    private mutating func perform(compound command: Command, isAnswered: Bool) throws(RefusalError) -> Outcome {
+        switch command.operation {
+        case .transaction(let transaction): perform(transaction, of: command)
+        case .zooKeeper(let operation): try perform(operation, of: command)
+        case .etcd(let operation):
+            try perform(operation, wallMilliseconds: command.wallMilliseconds, isAnswered: isAnswered)
+        case .consul(let operation): try perform(operation, of: command, isAnswered: isAnswered)
+        default: preconditionFailure("a simple operation is performed by the caller")
+        }
     }
 
     private var settingsChanged: Outcome {

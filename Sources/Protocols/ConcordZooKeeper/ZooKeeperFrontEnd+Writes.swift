@@ -135,7 +135,7 @@ extension ZooKeeperFrontEnd {
         } else if let number = outcome.first?.number {
             connection.attachment = SessionAttachment(session: LeaseID(request.session), number: UInt64(number))
         } else if case .refused(let refusal) = outcome.verdict, refusal.code != .leaseExpired {
-            refuse(connection, "the cluster refused the session: \(refusal.code)")
+            refuse(connection, "the cluster refused the session: " + (refusal.share?.refusalText ?? "\(refusal.code)"))
         }
         // A session that has ended meanwhile is reported when the request is served again.
     }

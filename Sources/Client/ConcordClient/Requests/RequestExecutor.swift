@@ -1,3 +1,5 @@
+import ConcordAPI
+
 /// Executes calls, retrying across members until the call's timeout. Retries of a write keep its sequence number.
 struct RequestExecutor: Sendable {
     struct Call: Sendable {
@@ -14,6 +16,15 @@ struct RequestExecutor: Sendable {
         var awaitsUpgrade = true
         /// The lease that the request names. By default, the request belongs to the innermost enclosing scope.
         var lease: KeptLease?
+
+        /// Administration and the end of a lease must not wait until the cluster has room for a retry record.
+        func goesWithoutID(after error: ConcordError) -> Bool {
+            guard isWrite, error.code == .overloaded, error.detail.hasSuffix(Problem.fullRetryTableDetail) else {
+                return false
+            }
+            return ["/v1/auth/", "/v1/cluster/", "/v1/quotas"].contains(where: request.target.hasPrefix)
+                || request.method == "DELETE" && request.target.hasPrefix("/v1/leases/")
+        }
     }
 
     let ring: EndpointRing
@@ -57,9 +68,14 @@ struct RequestExecutor: Sendable {
         if call.isWrite {
             progress.writeID = try await session.beginWrite(by: progress.deadline)
         }
-        let result = await retryUntilAnswered(call, &progress)
+        var result = await retryUntilAnswered(call, &progress)
         if let writeID = progress.writeID {
             session.endWrite(writeID, answered: progress.hasFinalReply)
+        }
+        if case .failure(let error) = result, !error.outcomeUnknown, call.goesWithoutID(after: error) {
+            call.happensOnce = true
+            progress.writeID = nil
+            result = await retryUntilAnswered(call, &progress)
         }
         // Callers such as `getIfPresent` report this error as a successful read.
         if case .failure(let error) = result, error.code == .notFound { try LeaseScope.requireValid() }
@@ -237,6 +253,7 @@ struct RequestExecutor: Sendable {
         if problem.error.code == .clientExpired, let writeID = progress.writeID {
             return await renew(writeID, problem, &progress)
         }
+        if !progress.mayHaveBeenApplied, call.goesWithoutID(after: problem.error) { return .fail(problem.error) }
         let isUnclear = call.happensOnce && problem.error.outcomeUnknown
         guard problem.mayBeRetried, !isUnclear, call.awaitsUpgrade || reply.status != 409 else {
             // Only a rejection by the state machine also settles earlier attempts. A member that rejects the request

@@ -1,6 +1,8 @@
 /// The limits of quotas, and of the room that the members have. See docs/internals/decisions/0057.
 package enum CapacityLimits {
     package static let featureLevel: UInt16 = 5
+    /// From this level on, pools have shares, and a write is judged by its net effect. See docs/internals/decisions/0060.
+    package static var sharesFeatureLevel: UInt16 { 6 }
 
     /// The highest limit, which stands for none in a `Room`. JSON's numbers are exact well beyond it.
     package static let bytesMax: UInt64 = 1 << 50

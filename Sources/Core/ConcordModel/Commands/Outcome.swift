@@ -182,6 +182,8 @@ package struct Refusal: Equatable, Sendable {
     package var holder: LockTenure?
     /// A lock that guards the path, or the stored prefix of a quota.
     package var lock: Key?
+    /// What the caller's token holds of the pool that has refused it. A replay omits it.
+    package var share: PoolShare?
 
     package init(
         _ code: RefusalCode, key: Key? = nil, node: Node? = nil, number: UInt64? = nil, setting: Setting? = nil,

@@ -126,7 +126,7 @@ package struct AccessTable: Sendable {
     }
 }
 
-struct RoleRecord: AccessRecord {
+struct RoleRecord: EncodedRecord {
     /// Only the role in it is hashed and serialized.
     let compiled: CompiledRole
     private(set) var digest: UInt128 = 0
@@ -146,7 +146,7 @@ struct RoleRecord: AccessRecord {
     }
 }
 
-struct TokenRecord: AccessRecord {
+struct TokenRecord: EncodedRecord {
     let token: AccessToken
     private(set) var digest: UInt128 = 0
 
@@ -170,9 +170,9 @@ struct TokenRecord: AccessRecord {
 }
 
 /// A record whose digest is the hash of its encoding.
-protocol AccessRecord: IndexedRecord, StateRecord {}
+protocol EncodedRecord: IndexedRecord, StateRecord {}
 
-extension AccessRecord {
+extension EncodedRecord {
     var rehashed: RehashedRecord {
         var writer = ByteWriter()
         encode(into: &writer)

@@ -7,7 +7,7 @@ package import ConcordModel
 
 extension StateMachine {
     /// Verifies the caller of a write. Returns `nil` if its claim is false.
-    @inline(__always) private mutating func identify(writer principal: Principal, clock: UInt64, asEtcd: Bool)
+    @inline(__always) mutating func identify(writer principal: Principal, clock: UInt64, asEtcd: Bool)
         -> Identity?
     {
         if let known = writers.recall(principal, version: accessVersion, clock: clock, asEtcd: asEtcd) { return known }
@@ -260,7 +260,7 @@ extension StateMachine {
 }
 
 extension Operation {
-    fileprivate var isEtcd: Bool { if case .etcd = self { true } else { false } }
+    var isEtcd: Bool { if case .etcd = self { true } else { false } }
 
     /// About how many rights the operation needs.
     fileprivate var checksCount: Int {

@@ -13,6 +13,12 @@ struct QuotaRecord: Equatable, Sendable {
         return writtenBytes - UInt64(min(leaked, UInt128(writtenBytes)))
     }
 
+    func isInDebt(at clock: UInt64) -> Bool {
+        quota.writtenBytesPerMinuteMax > 0 && writtenBytes(at: clock) >= quota.writtenBytesPerMinuteMax
+    }
+
+    var debtMax: UInt64 { quota.writtenBytesPerMinuteMax * StateLimits.writtenMinutesMax }
+
     var digest: UInt128 {
         var stream = SipHashStream()
         stream.add(StateHash.quotaTag)
@@ -31,6 +37,8 @@ struct NodeGrowth {
     let key: Key
     let keys: Int64
     let bytes: Int64
+    /// False for a write that gives something up, which no debt may hold back.
+    var isPaced = true
 
     /// - Parameter old: the size of the body that is replaced.
     init(_ key: Key, from old: Int?, to new: Int?) {
@@ -52,6 +60,8 @@ struct QuotaTable: Sendable {
         var bytes: Int64
         /// The position of the nearest quota around this one.
         var parent: Int?
+        /// Counts the paced writes from an arbitrary start, so only a difference has a meaning.
+        var writesCount: UInt64 = 0
     }
 
     private(set) var records: [QuotaRecord] = []
@@ -86,11 +96,11 @@ struct QuotaTable: Sendable {
 
     /// Refuses writes that would take a quota beyond a limit. Those that do not grow it are bound only by its pace.
     func check(_ writes: [NodeGrowth], clock: UInt64) throws(RefusalError) {
-        var sums: [Int: (keys: Int64, bytes: Int64)] = [:]
+        var sums: [Int: (keys: Int64, bytes: Int64, isPaced: Bool)] = [:]
         for write in writes {
             for position in positions(covering: write.key) {
-                sums[position, default: (0, 0)].keys += write.keys
-                sums[position, default: (0, 0)].bytes += write.bytes
+                let sum = sums[position] ?? (0, 0, false)
+                sums[position] = (sum.keys + write.keys, sum.bytes + write.bytes, sum.isPaced || write.isPaced)
             }
         }
         for (position, sum) in sums.sorted(by: { $0.key < $1.key }) {
@@ -104,24 +114,49 @@ struct QuotaTable: Sendable {
             if sum.bytes > 0, quota.bytesMax > 0, used.bytes + sum.bytes > quota.bytesMax {
                 throw refusal(quota.bytesMax, .stateBytesMax)
             }
-            let pace = quota.writtenBytesPerMinuteMax
-            if pace > 0, records[position].writtenBytes(at: clock) >= pace { throw refusal(pace, .historyBytesMax) }
+            if sum.isPaced, records[position].isInDebt(at: clock) {
+                throw refusal(quota.writtenBytesPerMinuteMax, .historyBytesMax)
+            }
         }
     }
 
+    /// The same test for all the changes that have led from `old` to this table, taken as one write.
+    func allowsChanges(since old: QuotaTable, clock: UInt64) -> Bool {
+        records.indices.allSatisfy { position in
+            let (quota, before, after) = (records[position].quota, old.counters[position], counters[position])
+            return (quota.keysMax == 0 || after.keys <= max(before.keys, Int64(quota.keysMax)))
+                && (quota.bytesMax == 0 || after.bytes <= max(before.bytes, Int64(quota.bytesMax)))
+                && (after.writesCount == before.writesCount || !old.records[position].isInDebt(at: clock))
+        }
+    }
+
+    /// Cuts the debts from before the feature level that caps them.
+    mutating func capDebts(at clock: UInt64) {
+        for position in records.indices where records[position].writtenBytes(at: clock) > records[position].debtMax {
+            setWritten(records[position].debtMax, of: position, clock: clock)
+        }
+    }
+
+    private mutating func setWritten(_ bytes: UInt64, of position: Int, clock: UInt64) {
+        digest &-= records[position].digest
+        records[position].writtenBytes = bytes
+        records[position].writtenAt = clock
+        digest &+= records[position].digest
+    }
+
     /// Counts a change that has been made.
-    /// - Parameter clock: `nil` if the change makes no event.
-    mutating func count(_ old: Body?, becoming new: Body?, clock: UInt64?) {
+    /// - Parameter change: `nil` if the change makes no event.
+    mutating func count(_ old: Body?, becoming new: Body?, _ change: ChangeContext?) {
         let growth = NodeGrowth((new ?? old ?? .empty).sharedKey, from: old?.bytes.count, to: new?.bytes.count)
         for position in positions(covering: growth.key) {
             counters[position].keys += growth.keys
             counters[position].bytes += growth.bytes
-            guard let new, let clock, records[position].quota.writtenBytesPerMinuteMax > 0 else { continue }
-            digest &-= records[position].digest
-            let written = records[position].writtenBytes(at: clock) + UInt64(new.bytes.count) + StateLimits.eventBytes
-            records[position].writtenBytes = min(written, StateImage.numberMax)
-            records[position].writtenAt = clock
-            digest &+= records[position].digest
+            let record = records[position]
+            guard let new, let change, record.quota.writtenBytesPerMinuteMax > 0 else { continue }
+            counters[position].writesCount &+= 1
+            let written = record.writtenBytes(at: change.clock) + UInt64(new.bytes.count) + StateLimits.eventBytes
+            let cap = change.hasShares ? record.debtMax : StateImage.numberMax
+            setWritten(min(written, cap), of: position, clock: change.clock)
         }
     }
 

@@ -8,8 +8,11 @@ package struct TableUse: Equatable, Sendable {
     package let name: String
     package let used: UInt64
     package let limit: UInt64
+    /// `nil` for a table that only administrators fill.
+    package let pool: SharedPool?
+
     /// The setting that raises the limit, if there is one.
-    package let setting: Setting?
+    package var setting: Setting? { pool?.setting }
 }
 
 extension StateMachine {
@@ -90,30 +93,15 @@ extension StateMachine {
 
     /// Every bounded table, except for those of the bytes and the nodes.
     package var tables: [TableUse] {
-        let adjustable: [(String, UInt64, Setting)] = [
-            ("clients", idempotency.clients.count, .clientsMax),
-            ("idempotency_keys", idempotency.keysCount, .idempotencyKeysMax),
-            ("idempotency_bytes", idempotency.bytes, .idempotencyBytesMax),
-        ]
-        let nodes = ConsulSubject.range(startingWith: ConsulSpace.node.stored([]))
-        let fixed: [(String, UInt64, UInt64)] = [
-            ("leases", tree.leases.records.count - etcdLeasesCount, StateLimits.leasesMax),
-            ("etcd_leases", etcdLeasesCount, EtcdLimits.leasesMax),
-            ("instances", tree.instancesCount, StateLimits.instancesMax),
-            ("probed_checks", UInt64(probedChecksCount), UInt64(HealthLimits.probedChecksMax)),
-            ("ttl_checks", UInt64(tree.services.ttlChecksCount), UInt64(HealthLimits.ttlChecksMax)),
-            ("machines", machinesCount, MachineLimits.machinesMax),
-            ("consul_nodes", tree.nodes.count(from: nodes.lower, before: nodes.upper), ConsulLimits.nodesMax),
-            ("schedules", schedulesCount, ScheduleLimits.schedulesMax),
-            ("guards", guards.records.count, StateLimits.guardsMax),
-            ("topics", topics.topicsCount, StateLimits.topicsMax),
+        let shared = SharedPool.allCases.filter { !$0.isReserve }.map(level(of:))
+        let others: [(String, UInt64, UInt64)] = [
             ("tokens", accessTable.tokens.count, AccessLimits.tokensMax),
             ("roles", accessTable.roles.count, AccessLimits.rolesMax),
             ("quotas", UInt64(tree.quotas.records.count), UInt64(CapacityLimits.quotasMax)),
             ("former_members", UInt64(membership.former.count), UInt64(StateLimits.formerMembersMax)),
         ]
-        return adjustable.map { TableUse(name: $0, used: $1, limit: settings[$2], setting: $2) }
-            + fixed.map { TableUse(name: $0, used: $1, limit: $2, setting: nil) }
+        return shared.map { TableUse(name: $0.pool.name, used: $0.used, limit: $0.limit, pool: $0.pool) }
+            + others.map { TableUse(name: $0, used: $1, limit: $2, pool: nil) }
     }
 }
 

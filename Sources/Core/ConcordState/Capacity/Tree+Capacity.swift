@@ -8,7 +8,7 @@ enum Reserve: UInt64 {
     /// A small node that a lease owns, or a container. The locks of etcd, ZooKeeper and Consul are made of these, but so
     /// is other data, which must not use up the reserve.
     case half = 1
-    /// A lease, a claim on a lock, a machine or a service instance.
+    /// A lease, a claim on a lock, a schedule, a machine or a service instance.
     case whole = 2
 
     init(bodyBytes: Int, isTransient: Bool) {
@@ -23,9 +23,22 @@ enum Reserve: UInt64 {
         self = body.mayBeInstance ? .whole : Reserve(bodyBytes: body.bytes.count, lease: body.lease, body.attributes)
     }
 
-    /// The reserve is a sixteenth of the limit, rounded down to whole `unit`s.
-    fileprivate func extending(_ limit: UInt64, unit: UInt64, _ change: ChangeContext) -> UInt64 {
-        change.featureLevel < CapacityLimits.featureLevel ? limit : limit + limit / 16 / unit * unit * rawValue / 2
+    /// The reserve is a sixteenth of the limit, rounded down.
+    static func bytes(beyond limit: UInt64) -> UInt64 { limit / 16 / 4096 * 4096 }
+    static func nodes(beyond limit: UInt64) -> UInt64 { limit / 16 / 64 * 64 }
+
+    /// Refuses a size beyond the limit, unless the reserve or the sender's share of its margin covers it.
+    @inline(never) fileprivate func check(
+        _ size: UInt64, beyond limit: UInt64, in pool: SharedPool, _ change: ChangeContext
+    )
+        throws(RefusalError)
+    {
+        guard !change.sender.defersLimits else { return }
+        let refusal = RefusalError(.noSpace, number: limit, setting: pool.setting)
+        guard self != .none, change.featureLevel >= CapacityLimits.featureLevel else { throw refusal }
+        let whole = pool == .reserveBytes ? Reserve.bytes(beyond: limit) : Reserve.nodes(beyond: limit)
+        let shared = pool == .reserveBytes ? change.sender.stateBytesMax : change.sender.stateNodesMax
+        guard size <= max(limit + whole * rawValue / 2, shared) else { throw refusal.naming(pool) }
     }
 }
 
@@ -35,9 +48,7 @@ extension ChangeContext {
         added: UInt64, removed: UInt64 = 0, reserve: Reserve = .none, _ settings: ReplicatedSettings
     ) throws(RefusalError) {
         let (after, limit) = (stateBytes + added - removed, settings[.stateBytesMax])
-        if after > stateBytes, after > limit, after > reserve.extending(limit, unit: 4096, self) {
-            throw RefusalError(.noSpace, number: limit, setting: .stateBytesMax)
-        }
+        if after > stateBytes, after > limit { try reserve.check(after, beyond: limit, in: .reserveBytes, self) }
     }
 }
 
@@ -47,10 +58,8 @@ extension Tree {
         nodes created: UInt64, bytesAdded: Int, bytesRemoved: Int, reserve: Reserve = .none,
         _ settings: ReplicatedSettings, _ change: ChangeContext
     ) throws(RefusalError) {
-        if created > 0, case let limit = settings[.stateNodesMax],
-            nodes.count - 1 + created > reserve.extending(limit, unit: 64, change)
-        {
-            throw RefusalError(.noSpace, number: limit, setting: .stateNodesMax)
+        if created > 0, case let after = nodes.count - 1 + created, after > settings[.stateNodesMax] {
+            try reserve.check(after, beyond: settings[.stateNodesMax], in: .reserveNodes, change)
         }
         let added = UInt64(bytesAdded) + created * StateLimits.nodeBytes
         try change.checkStateSize(added: added, removed: UInt64(bytesRemoved), reserve: reserve, settings)
@@ -59,7 +68,7 @@ extension Tree {
     @inline(__always) func checkQuotas(_ writes: @autoclosure () -> [NodeGrowth], _ change: ChangeContext)
         throws(RefusalError)
     {
-        if hasQuotas { try quotas.check(writes(), clock: change.clock) }
+        if hasQuotas, !change.sender.defersLimits { try quotas.check(writes(), clock: change.clock) }
     }
 
     /// Makes both checks for a write of one node, and of the parents that it creates.

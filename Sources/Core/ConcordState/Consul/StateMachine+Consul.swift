@@ -53,7 +53,7 @@ extension StateMachine {
         try tree.checkCapacity(
             nodes: 1, bytesAdded: value.count + 18 + Int(StateLimits.leaseBytes), bytesRemoved: 0, reserve: .whole,
             settings, change)
-        let lease = try tree.leases.grant(
+        let lease = try tree.grantLease(
             ttlMilliseconds: session.leaseMilliseconds, atMost: ConsulLimits.endlessMilliseconds, owner: owner,
             settings,
             change)
@@ -86,7 +86,11 @@ extension Tree {
             let old = nodes.record(key.bytes)?.body
             let size = 2 + entry.key.count + Body.consulHeaderBytes + entry.value.count + (entry.session == nil ? 0 : 8)
             let isFirst = seen.insert(key).inserted
-            if hasQuotas { writes.append(NodeGrowth(key, from: isFirst ? old?.bytes.count : 0, to: size)) }
+            if hasQuotas {
+                var write = NodeGrowth(key, from: isFirst ? old?.bytes.count : 0, to: size)
+                write.isPaced = !(change.hasShares && isFirst && old?.hasLease == true && entry.session == nil)
+                writes.append(write)
+            }
             areLocks = areLocks && entry.session != nil
             added += size
             if isFirst {

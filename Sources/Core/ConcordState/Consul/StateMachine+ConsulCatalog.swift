@@ -13,6 +13,7 @@ extension StateMachine {
         if changesNode {
             node.document = registration.nodeDocument
             try checkRoom(for: node, change)
+            try checkPace(ofInstancesOn: node, change)
         }
         if let serviceID = registration.serviceID {
             try register(registration, as: serviceID, on: node, changesNode: changesNode, change)
@@ -60,6 +61,7 @@ extension StateMachine {
             tree.services.instance(with: .check(Array(check.name.utf8)), on: registration.node).map { (check.name, $0) }
         }
         _ = try put(Instance(key: key, lease: nil, value: value), change)
+        tree.charges.charge(instance: key, with: merged.checks, to: sender.account)
         if let old, old.key != key { tree.remove(old.key, change) }
         for (name, owner) in moved where owner != key { removeCheck(Array(name.utf8), of: owner, change) }
     }
@@ -100,6 +102,8 @@ extension StateMachine {
         if health.checks.isEmpty { health.removeAfterMilliseconds = nil }
         instance.value.health = health
         rewrite(instance, change)
+        let account = tree.charges.release(.instances, key.bytes)
+        tree.charges.charge(instance: key, with: health.checks.map(\.definition), to: account)
     }
 
     /// Maintenance that is under way keeps its first reason.
@@ -110,7 +114,7 @@ extension StateMachine {
         guard let serviceID else {
             guard (node.maintenance == nil) != (reason == nil) else { return }
             node.maintenance = reason
-            if reason != nil { try checkRoom(for: node, change) }
+            if reason != nil { try checkRoom(for: node, change) } else { try checkPace(ofInstancesOn: node, change) }
             return store(node, changesDraining: true, change)
         }
         guard let old = instance(with: .service(id: serviceID), on: name) else { throw RefusalError(.notFound) }
@@ -118,7 +122,18 @@ extension StateMachine {
         var instance = old
         instance.value.health?.origin?.maintenance = reason.map { current ?? $0 }
         instance.value.isDraining = reason != nil || node.maintenance != nil
-        if instance.value != old.value { rewrite(instance, change) }
+        guard instance.value != old.value else { return }
+        if hasShares {
+            let sizes = [old, instance].map { $0.key.count + $0.value.bytes.count }
+            do {
+                try tree.checkWrite(of: old.key, from: sizes[0], to: sizes[1], reserve: .whole, settings, change)
+            } catch {
+                // Maintenance always begins, but its reason needs room.
+                guard reason != nil else { throw error }
+                instance.value.health?.origin?.maintenance = []
+            }
+        }
+        rewrite(instance, change)
     }
 
     // MARK: Nodes
@@ -127,16 +142,18 @@ extension StateMachine {
         tree.services.instance(with: part, on: node).flatMap(instance(at:))
     }
 
+    /// A change of a node rewrites its instances, which counts towards their quotas.
+    private func checkPace(ofInstancesOn node: ConsulNode, _ change: ChangeContext) throws(RefusalError) {
+        guard hasShares else { return }
+        try tree.checkQuotas(tree.services.instances(on: node.name).map { NodeGrowth($0, from: 0, to: 0) }, change)
+    }
+
     /// - Parameter instance: is stored in the same revision, so the quotas must have room for both.
     private func checkRoom(for node: ConsulNode, and instance: Body? = nil, _ change: ChangeContext)
         throws(RefusalError)
     {
         let key = ConsulSpace.node.stored(node.name)
-        let old = tree.nodes.record(key)?.body
-        let all = ConsulSubject.range(startingWith: ConsulSpace.node.stored([]))
-        guard old != nil || tree.nodes.count(from: all.lower, before: all.upper) < ConsulLimits.nodesMax else {
-            throw RefusalError(.limitExceeded, number: ConsulLimits.nodesMax)
-        }
+        if tree.nodes.find(key) == nil { try checkShare(of: .consulNodes) }
         let added = [Body(key: key, value: node.value)] + (instance.map { [$0] } ?? [])
         let replaced = added.compactMap { tree.nodes.record($0.key.bytes)?.body }
         try tree.checkCapacity(
@@ -149,6 +166,7 @@ extension StateMachine {
         let key = ConsulSpace.node.stored(node.name)
         if node.document != nil || node.maintenance != nil {
             tree.store(Body(key: key, value: node.value), change)
+            tree.charges.charge(.consulNodes, key, to: sender.account)
         } else if tree.nodes.find(key) != nil {
             tree.remove(Key(key), change)
         }

@@ -78,9 +78,15 @@ struct LeaseTable: Sendable {
     @Indirect private(set) var etcdNames = OrderedIndex<EtcdLeaseName>()
     private(set) var digest: UInt128 = 0
     private var processBytes: UInt64 = 0
+    /// ZooKeeper's sessions among the records.
+    private(set) var sessionsCount: UInt64 = 0
 
     /// The bytes this table counts towards `stateBytesMax`.
     var bytes: UInt64 { records.count * StateLimits.leaseBytes + processBytes }
+
+    var level: PoolLevel {
+        PoolLevel(pool: .leases, used: records.count - etcdNames.count, limit: StateLimits.leasesMax)
+    }
 
     func record(_ lease: LeaseID) -> LeaseRecord? { records.record(lease.recordKey) }
 
@@ -129,30 +135,6 @@ struct LeaseTable: Sendable {
 
     // MARK: Leases
 
-    /// Creates a lease and returns its id, which is the revision of the grant.
-    mutating func grant(
-        ttlMilliseconds: UInt64, atMost longest: UInt64 = ModelLimits.leaseTTLMillisecondsMax, owner: [UInt8],
-        process: [UInt8] = [], ignoresQuota: Bool = false,
-        _ settings: ReplicatedSettings, _ change: ChangeContext
-    ) throws(RefusalError) -> LeaseID {
-        let range = settings[.leaseTTLMillisecondsMin]...longest
-        guard range.contains(ttlMilliseconds) else {
-            throw RefusalError(.invalidRequest, number: ttlMilliseconds, setting: .leaseTTLMillisecondsMin)
-        }
-        guard records.count - etcdNames.count < StateLimits.leasesMax else {
-            throw RefusalError(.limitExceeded, number: StateLimits.leasesMax)
-        }
-        if !ignoresQuota {
-            try change.checkStateSize(added: StateLimits.leaseBytes + UInt64(process.count), reserve: .whole, settings)
-        }
-        let lease = LeaseID(change.revision)
-        restore(
-            LeaseRecord(
-                key: lease.recordKey, ttlMilliseconds: ttlMilliseconds, changeRevision: change.revision,
-                deadline: change.deadline(ofNewLease: ttlMilliseconds), owner: owner, process: process))
-        return lease
-    }
-
     /// Leaves a lease alone that has been evicted since, because the renewal has waited for that and is refused.
     mutating func prolong(_ lease: LeaseID, clock: UInt64) {
         update(lease) { record in
@@ -168,6 +150,7 @@ struct LeaseTable: Sendable {
         record.digest = StateHash.digest(of: record)
         digest &+= record.digest
         processBytes += UInt64(record.process.count)
+        if !record.passwordDigest.isEmpty { sessionsCount += 1 }
         records.insert(record)
         if record.etcdID != 0 {
             etcdNames.insert(EtcdLeaseName(key: EtcdLeaseName.key(record.etcdID), lease: record.id))
@@ -180,6 +163,7 @@ struct LeaseTable: Sendable {
         precondition(record.ownedCount == 0, "removed a lease that still owns nodes or claims")
         digest &-= record.digest
         processBytes -= UInt64(record.process.count)
+        if !record.passwordDigest.isEmpty { sessionsCount -= 1 }
         if record.etcdID != 0 { etcdNames.remove(EtcdLeaseName.key(record.etcdID)) }
     }
 
@@ -294,6 +278,33 @@ struct LeaseTable: Sendable {
             owned.advance(&cursor)
         }
         return found
+    }
+}
+
+extension Tree {
+    /// Creates a lease and returns its id, which is the revision of the grant.
+    mutating func grantLease(
+        ttlMilliseconds: UInt64, atMost longest: UInt64 = ModelLimits.leaseTTLMillisecondsMax, owner: [UInt8],
+        process: [UInt8] = [], passwordDigest: [UInt8] = [], ignoresQuota: Bool = false,
+        _ settings: ReplicatedSettings, _ change: ChangeContext
+    ) throws(RefusalError) -> LeaseID {
+        let range = settings[.leaseTTLMillisecondsMin]...longest
+        guard range.contains(ttlMilliseconds) else {
+            throw RefusalError(.invalidRequest, number: ttlMilliseconds, setting: .leaseTTLMillisecondsMin)
+        }
+        try charges.check(in: leases.level, change.sender)
+        if !ignoresQuota {
+            try change.checkStateSize(added: StateLimits.leaseBytes + UInt64(process.count), reserve: .whole, settings)
+        }
+        let lease = LeaseID(change.revision)
+        let key = lease.recordKey
+        charges.charge(.leases, key, to: change.sender.account)
+        leases.restore(
+            LeaseRecord(
+                key: key, ttlMilliseconds: ttlMilliseconds, changeRevision: change.revision,
+                deadline: change.deadline(ofNewLease: ttlMilliseconds), owner: owner, process: process,
+                passwordDigest: passwordDigest, attachment: passwordDigest.isEmpty ? 0 : 1))
+        return lease
     }
 }
 

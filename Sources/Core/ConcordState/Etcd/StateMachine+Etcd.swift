@@ -8,7 +8,7 @@ extension StateMachine {
     {
         let change = ChangeContext(
             revision: etcdRevision + 1, wallMilliseconds: wallMilliseconds, cause: .client, stateBytes: stateBytes,
-            clock: clock, featureLevel: featureLevel)
+            clock: clock, featureLevel: featureLevel, sender: sender)
         var number: Int64?
         switch operation {
         case .access(let access): try accessTable.perform(access)
@@ -41,9 +41,7 @@ extension StateMachine {
     // MARK: Leases
 
     private func checkRoom(forLeases count: Int, _ change: ChangeContext) throws(RefusalError) {
-        guard tree.leases.etcdNames.count + UInt64(count) <= EtcdLimits.leasesMax else {
-            throw RefusalError(.tooManyLeases)
-        }
+        try checkShare(of: .etcdLeases, adding: count, else: RefusalError(.tooManyLeases))
         try change.checkStateSize(added: UInt64(count) * StateLimits.leaseBytes, reserve: .whole, settings)
     }
 
@@ -61,6 +59,7 @@ extension StateMachine {
             deadline: deadline)
         record.etcdID = id
         tree.leases.restore(record)
+        tree.charges.charge(.etcdLeases, record.key, to: sender.account)
         return id
     }
 
@@ -134,7 +133,7 @@ extension Tree {
             if let lease = old.body.lease { leases.detach(.node, Key(stored), from: lease, revision: revision) }
             digest &-= old.digest
             bytes -= old.countedBytes
-            if hasQuotas { quotas.count(old.body, becoming: nil, clock: nil) }
+            if hasQuotas { quotas.count(old.body, becoming: nil, nil) }
             etcdKeysCount -= 1
         }
         guard let entry else { return }
@@ -147,7 +146,7 @@ extension Tree {
         node.digest = StateHash.digest(of: node)
         digest &+= node.digest
         bytes += node.countedBytes
-        if hasQuotas { quotas.count(nil, becoming: body, clock: nil) }
+        if hasQuotas { quotas.count(nil, becoming: body, nil) }
         bodyBytesMax = max(bodyBytesMax, body.bytes.count)
         etcdKeysCount += 1
         nodes.insert(node)

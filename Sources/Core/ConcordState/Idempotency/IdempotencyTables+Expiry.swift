@@ -33,7 +33,6 @@ extension IdempotencyTables {
         guard remove(IdempotencyTables.name(ofKey: oldest.key, from: 8)) else {
             preconditionFailure("removed an outcome that was not stored")
         }
-        bytes -= StateLimits.idempotencyRecordBytes + UInt64(oldest.key.count - 8)
         return true
     }
 
@@ -60,8 +59,8 @@ extension IdempotencyTables {
     }
 
     mutating func forget(_ client: ClientRecord) {
-        let forgotten = forgetOutcomes(of: client.key, in: 0...UInt64.max)
-        bytes -= (forgotten + 1) * StateLimits.idempotencyRecordBytes
+        _ = forgetOutcomes(of: client.key, in: 0...UInt64.max)
+        discount(RetryCharge(client))
         digest &-= client.digest
         clientExpiries.remove(IdempotencyTables.expiryKey(client.queuedAt, client.key))
         clients.remove(client.key)
@@ -71,22 +70,23 @@ extension IdempotencyTables {
     mutating func forgetOutcomes(of id: [UInt8], in sequences: ClosedRange<UInt64>) -> UInt64 {
         let last = IdempotencyTables.name(KeyPrefix.client, id, sequences.upperBound)
         if sequences.lowerBound == sequences.upperBound { return remove(last) ? 1 : 0 }
-        var (forgotten, digests, resultBytes): (UInt64, UInt128, UInt64) = (0, 0, 0)
-        outcomes.remove(from: IdempotencyTables.name(KeyPrefix.client, id, sequences.lowerBound), through: last) {
-            forgotten += 1
-            digests &+= $0.digest
-            resultBytes += $0.outcome.stepResultsBytes
-        }
-        digest &-= digests
-        bytes -= resultBytes
-        return forgotten
+        return removeOutcomes(from: IdempotencyTables.name(KeyPrefix.client, id, sequences.lowerBound), through: last)
     }
 
-    mutating func insert(_ name: [UInt8], _ outcome: StoredOutcome, hash: UInt128, clock: UInt64) {
-        var record = OutcomeRecord(key: name, outcome: outcome, operationHash: hash, storedAt: clock)
+    mutating func insert(_ client: ClientRecord) {
+        var client = client
+        client.digest = StateHash.digest(of: client)
+        digest &+= client.digest
+        count(RetryCharge(client))
+        clientExpiries.insert(ExpiryRecord(key: IdempotencyTables.expiryKey(client.queuedAt, client.key)))
+        clients.insert(client)
+    }
+
+    mutating func insert(_ record: OutcomeRecord) {
+        var record = record
         record.digest = StateHash.digest(of: record)
         digest &+= record.digest
-        bytes += outcome.stepResultsBytes
+        count(RetryCharge(record))
         outcomes.insert(record)
     }
 
@@ -94,7 +94,7 @@ extension IdempotencyTables {
     private mutating func remove(_ name: [UInt8]) -> Bool {
         guard let record = outcomes.remove(name) else { return false }
         digest &-= record.digest
-        bytes -= record.outcome.stepResultsBytes
+        discount(RetryCharge(record))
         return true
     }
 }

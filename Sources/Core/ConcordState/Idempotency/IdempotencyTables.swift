@@ -9,6 +9,7 @@ struct OutcomeRecord: IndexedRecord {
     var operationHash: UInt128
     /// When the outcome was stored, on the cluster clock.
     let storedAt: UInt64
+    var account = Account.common
     var digest: UInt128 = 0
 
     var keyBytes: [UInt8] { key }
@@ -24,6 +25,8 @@ struct ClientRecord: IndexedRecord {
     /// The timestamp of the client's entry in the expiry queue; at most `lastSeen`.
     var queuedAt: UInt64
     var openCount: UInt64
+    /// Is charged for this record. Each outcome has the account of its own request.
+    var account = Account.common
     var digest: UInt128 = 0
 
     var keyBytes: [UInt8] { key }
@@ -45,6 +48,8 @@ struct ExpiryRecord: IndexedRecord {
 /// A command is first looked up by its origin (member, boot, sequence), so a resend by that member finds the outcome
 /// even if the client's record has expired. It is then looked up by the client's idempotency token, which catches a
 /// retry through another member. An outcome found that way is also stored under the new origin, so both lookups agree.
+///
+/// A record is charged to the account that made it, but any caller finds it, so a retry may come with another token.
 struct IdempotencyTables: Sendable {
     enum LookupResult {
         case fresh(Place)
@@ -56,6 +61,7 @@ struct IdempotencyTables: Sendable {
     struct Place {
         fileprivate let name: [UInt8]
         fileprivate let hash: UInt128
+        fileprivate let account: Account
         /// `nil` for an idempotency key.
         fileprivate var client: OrderedIndex<ClientRecord>.Location?
     }
@@ -67,7 +73,9 @@ struct IdempotencyTables: Sendable {
     var clientExpiries = OrderedIndex<ExpiryRecord>()
     var keyExpiries = OrderedIndex<ExpiryRecord>()
     /// The bytes counted towards `idempotencyBytesMax`: clients, their outcomes, and idempotency keys.
-    var bytes: UInt64 = 0
+    private(set) var bytes: UInt64 = 0
+    /// The sum of the records by account. Derived, so neither hashed nor serialized.
+    private(set) var holdings = Holdings()
     /// The sum of all digests outside `origins`.
     var digest: UInt128 = 0
     /// No entry of the two expiry queues is older than this, so most commands need not look at them.
@@ -76,7 +84,8 @@ struct IdempotencyTables: Sendable {
     var keysCount: UInt64 { keyExpiries.count }
 
     mutating func lookUp(
-        _ retry: IdempotencyToken, of operation: Operation, clock: UInt64, _ settings: ReplicatedSettings
+        _ retry: IdempotencyToken, of operation: Operation, for account: Account, clock: UInt64,
+        _ settings: ReplicatedSettings
     )
         -> LookupResult
     {
@@ -88,16 +97,16 @@ struct IdempotencyTables: Sendable {
         let needed = StateLimits.idempotencyRecordBytes + UInt64(operation.stepsCount) * StateLimits.stepResultBytes
         switch retry {
         case .none: preconditionFailure("looked up a request without a token")
-        case .client(let call): return lookUp(call, hash: hash, outcomeBytes: needed, clock: clock, settings)
-        case .key(let key): return lookUp(key, hash: hash, outcomeBytes: needed, clock: clock, settings)
+        case .client(let call): return lookUp(call, hash: hash, outcomeBytes: needed, account, clock: clock, settings)
+        case .key(let key): return lookUp(key, hash: hash, outcomeBytes: needed, account, clock: clock, settings)
         }
     }
 
     mutating func store(_ outcome: StoredOutcome, at place: Place, clock: UInt64) {
-        insert(place.name, outcome, hash: place.hash, clock: clock)
-        bytes += StateLimits.idempotencyRecordBytes
+        insert(
+            OutcomeRecord(
+                key: place.name, outcome: outcome, operationHash: place.hash, storedAt: clock, account: place.account))
         if let location = place.client { return update(clientAt: location) { $0.openCount += 1 } }
-        bytes += UInt64(place.name.count - 1)
         keyExpiries.insert(ExpiryRecord(key: IdempotencyTables.expiryKey(clock, place.name, from: 1)))
     }
 
@@ -113,11 +122,12 @@ struct IdempotencyTables: Sendable {
 
     /// Looks up a client library request, registering the client or refreshing its session as needed.
     private mutating func lookUp(
-        _ call: ClientRequestID, hash: UInt128, outcomeBytes: UInt64, clock: UInt64, _ settings: ReplicatedSettings
+        _ call: ClientRequestID, hash: UInt128, outcomeBytes: UInt64, _ account: Account, clock: UInt64,
+        _ settings: ReplicatedSettings
     ) -> LookupResult {
         let id = IdempotencyTables.bytes(call.client)
         var place = Place(
-            name: IdempotencyTables.name(KeyPrefix.client, id, call.sequence), hash: hash,
+            name: IdempotencyTables.name(KeyPrefix.client, id, call.sequence), hash: hash, account: account,
             client: clients.find(id, id.count))
         if let location = place.client,
             clock - clients.read(location, { $0.lastSeen }) > settings[.clientKeptMilliseconds]
@@ -126,7 +136,7 @@ struct IdempotencyTables: Sendable {
             place.client = nil
         }
         guard let location = place.client else {
-            if let refused = registerClient(call, id, outcomeBytes: outcomeBytes, clock: clock, settings) {
+            if let refused = registerClient(call, id, outcomeBytes: outcomeBytes, account, clock: clock, settings) {
                 return .refused(refused)
             }
             place.client = clients.find(id)
@@ -137,7 +147,6 @@ struct IdempotencyTables: Sendable {
         if call.sequence <= done { return .refused(RefusalError(.conflict, number: done)) }
 
         let forgotten = done > known ? forgetOutcomes(of: id, in: known + 1...done) : 0
-        bytes -= forgotten * StateLimits.idempotencyRecordBytes
         let openCount = clients.update(location) { client in
             client.openCount -= forgotten
             client.done = done
@@ -148,7 +157,9 @@ struct IdempotencyTables: Sendable {
         var answer = openCount > 0 ? recall(place) : nil
         if case .none = answer, openCount >= settings[.clientOpenMax] {
             answer = .refused(RefusalError(.overloaded, number: settings[.clientOpenMax], setting: .clientOpenMax))
-        } else if case .none = answer, let refused = checkCapacity(outcomeBytes, clock: clock, settings) {
+        } else if case .none = answer,
+            let refused = makeRoom(outcomeBytes, in: .idempotencyBytes, account, clock: clock, settings)
+        {
             answer = .refused(refused)
         }
         // Making room may have removed other clients.
@@ -171,59 +182,100 @@ struct IdempotencyTables: Sendable {
     }
 
     private mutating func registerClient(
-        _ call: ClientRequestID, _ id: [UInt8], outcomeBytes: UInt64, clock: UInt64, _ settings: ReplicatedSettings
+        _ call: ClientRequestID, _ id: [UInt8], outcomeBytes: UInt64, _ account: Account, clock: UInt64,
+        _ settings: ReplicatedSettings
     ) -> RefusalError? {
         if call.sequence <= call.done { return RefusalError(.conflict, number: call.done) }
         guard call.sequence == 1 else { return RefusalError(.clientExpired) }
-        if clients.count >= settings[.clientsMax] {
-            expire(clock: clock, settings, limit: StateLimits.expiriesWhenFullMax) {
-                $0.clients.count < settings[.clientsMax]
-            }
-            if clients.count >= settings[.clientsMax] {
-                return RefusalError(.overloaded, number: settings[.clientsMax], setting: .clientsMax)
-            }
-        }
-        if let refused = checkCapacity(outcomeBytes + StateLimits.idempotencyRecordBytes, clock: clock, settings) {
-            return refused
-        }
-        var client = ClientRecord(key: id, done: call.done, lastSeen: clock, queuedAt: clock, openCount: 0)
-        client.digest = StateHash.digest(of: client)
-        digest &+= client.digest
-        bytes += StateLimits.idempotencyRecordBytes
-        clients.insert(client)
-        clientExpiries.insert(ExpiryRecord(key: IdempotencyTables.expiryKey(clock, id)))
+        if let refused = makeRoom(1, in: .clients, account, clock: clock, settings) { return refused }
+        let needed = outcomeBytes + StateLimits.idempotencyRecordBytes
+        if let refused = makeRoom(needed, in: .idempotencyBytes, account, clock: clock, settings) { return refused }
+        insert(ClientRecord(key: id, done: call.done, lastSeen: clock, queuedAt: clock, openCount: 0, account: account))
         return nil
     }
 
     // MARK: Keys
 
     private mutating func lookUp(
-        _ key: [UInt8], hash: UInt128, outcomeBytes: UInt64, clock: UInt64, _ settings: ReplicatedSettings
+        _ key: [UInt8], hash: UInt128, outcomeBytes: UInt64, _ account: Account, clock: UInt64,
+        _ settings: ReplicatedSettings
     ) -> LookupResult {
-        let place = Place(name: IdempotencyTables.name(ofKey: key), hash: hash)
+        let place = Place(name: IdempotencyTables.name(ofKey: key), hash: hash, account: account)
         if let answer = recall(place) { return answer }
-        if keysCount >= settings[.idempotencyKeysMax] {
-            expire(clock: clock, settings, limit: StateLimits.expiriesWhenFullMax) {
-                $0.keysCount < settings[.idempotencyKeysMax]
-            }
-            if keysCount >= settings[.idempotencyKeysMax] {
-                return .refused(
-                    RefusalError(.overloaded, number: settings[.idempotencyKeysMax], setting: .idempotencyKeysMax))
-            }
-        }
-        if let refused = checkCapacity(outcomeBytes + UInt64(key.count), clock: clock, settings) {
+        if let refused = makeRoom(1, in: .idempotencyKeys, account, clock: clock, settings) { return .refused(refused) }
+        let needed = outcomeBytes + UInt64(key.count)
+        if let refused = makeRoom(needed, in: .idempotencyBytes, account, clock: clock, settings) {
             return .refused(refused)
         }
         return .fresh(place)
     }
 
-    private mutating func checkCapacity(_ needed: UInt64, clock: UInt64, _ settings: ReplicatedSettings)
-        -> RefusalError?
-    {
-        let max = settings[.idempotencyBytesMax]
-        if bytes + needed > max {
-            expire(clock: clock, settings, limit: StateLimits.expiriesWhenFullMax) { $0.bytes + needed <= max }
+    // MARK: Capacity
+
+    @inline(__always) func level(of pool: SharedPool, _ settings: ReplicatedSettings) -> PoolLevel {
+        switch pool {
+        case .clients: PoolLevel(pool: pool, used: clients.count, limit: settings[.clientsMax])
+        case .idempotencyKeys: PoolLevel(pool: pool, used: keysCount, limit: settings[.idempotencyKeysMax])
+        default: PoolLevel(pool: pool, used: bytes, limit: settings[.idempotencyBytesMax])
         }
-        return bytes + needed > max ? RefusalError(.overloaded, number: max, setting: .idempotencyBytesMax) : nil
+    }
+
+    /// Removes expired records if the pool is full, and returns a refusal if the account still may not take more.
+    private mutating func makeRoom(
+        _ needed: UInt64, in pool: SharedPool, _ account: Account, clock: UInt64, _ settings: ReplicatedSettings
+    ) -> RefusalError? {
+        let before = level(of: pool, settings)
+        guard before.used + needed > before.limit else { return nil }
+        expire(clock: clock, settings, limit: StateLimits.expiriesWhenFullMax) {
+            $0.level(of: pool, settings).used + needed <= before.limit
+        }
+        guard !holdings.admits(needed, to: level(of: pool, settings), for: account) else { return nil }
+        return RefusalError(.overloaded, number: before.limit, setting: pool.setting).naming(pool)
+    }
+
+    mutating func count(_ charge: RetryCharge) {
+        bytes += charge.bytes
+        holdings.add(charge.bytes, of: .idempotencyBytes, to: charge.account)
+        if let pool = charge.pool { holdings.add(1, of: pool, to: charge.account) }
+    }
+
+    mutating func discount(_ charge: RetryCharge) {
+        bytes -= charge.bytes
+        holdings.subtract(charge.bytes, of: .idempotencyBytes, from: charge.account)
+        if let pool = charge.pool { holdings.subtract(1, of: pool, from: charge.account) }
+    }
+
+    /// Removes a range of a client's outcomes, and returns how many there were.
+    mutating func removeOutcomes(from first: [UInt8], through last: [UInt8]) -> UInt64 {
+        let before = outcomes.count
+        outcomes.remove(from: first, through: last) { record in
+            let charge = RetryCharge(record)
+            digest &-= record.digest
+            bytes -= charge.bytes
+            holdings.subtract(charge.bytes, of: .idempotencyBytes, from: charge.account)
+        }
+        return before - outcomes.count
+    }
+}
+
+/// What one record counts towards the limits.
+struct RetryCharge {
+    let account: Account
+    let bytes: UInt64
+    /// The pool that limits the number of such records; `nil` for a client's outcome.
+    let pool: SharedPool?
+
+    @inline(__always) init(_ client: ClientRecord) {
+        account = client.account
+        bytes = StateLimits.idempotencyRecordBytes
+        pool = .clients
+    }
+
+    @inline(__always) init(_ record: OutcomeRecord) {
+        let isKey = record.key.first == IdempotencyTables.KeyPrefix.key
+        let keyBytes = isKey ? UInt64(record.key.count - 1) : 0
+        account = record.account
+        bytes = StateLimits.idempotencyRecordBytes + keyBytes + record.outcome.stepResultsBytes
+        pool = isKey ? .idempotencyKeys : nil
     }
 }

@@ -162,6 +162,7 @@ extension StateMachine {
             refusal.node = tree.currentVersion(key.bytes, key.bytes.count)?.node(key: key, withValue: true)
         }
         refusal.lock = refused.lock
+        if let pool = refused.pool { refusal.share = senderShare(of: pool) }
         refusal.step = step
         if refused.code == .lockHeld, let lock = refusal.key { refusal.holder = lockView(lock).holder }
         return Outcome(revision: revision, verdict: .refused(refusal))

@@ -9,12 +9,7 @@ extension IdempotencyTables {
         guard client.queuedAt <= client.lastSeen, client.lastSeen <= clock else {
             throw .inconsistent("a client with a future timestamp")
         }
-        var client = client
-        client.digest = StateHash.digest(of: client)
-        digest &+= client.digest
-        bytes += StateLimits.idempotencyRecordBytes
-        clientExpiries.insert(ExpiryRecord(key: IdempotencyTables.expiryKey(client.queuedAt, client.key)))
-        clients.insert(client)
+        insert(client)
     }
 
     mutating func restore(_ outcome: OutcomeRecord, clock: UInt64) throws(StateImageError) {
@@ -23,15 +18,14 @@ extension IdempotencyTables {
         let isOfSequence = name.count == 1 + IdempotencyTables.idBytes + 8
         let id = Array(name.dropFirst().prefix(IdempotencyTables.idBytes))
         switch name.first {
-        case KeyPrefix.origin where origins.restore(outcome): return
-        case KeyPrefix.client where isOfSequence && clients.find(id) != nil: bytes += StateLimits.idempotencyRecordBytes
+        case KeyPrefix.origin where outcome.account == .common && origins.restore(outcome): return
+        case KeyPrefix.client where isOfSequence && clients.find(id) != nil: break
         case KeyPrefix.key where name.count > 1:
-            bytes += StateLimits.idempotencyRecordBytes + UInt64(name.count - 1)
             keyExpiries.insert(
                 ExpiryRecord(key: IdempotencyTables.expiryKey(outcome.storedAt, Array(name.dropFirst()))))
         default: throw .inconsistent("an outcome without an origin, client or key")
         }
-        insert(name, outcome.outcome, hash: outcome.operationHash, clock: outcome.storedAt)
+        insert(outcome)
     }
 
     /// Checks that each origin's and client's `openCount` matches its stored outcomes.

@@ -7,7 +7,7 @@ package import ConcordBytes
 /// once.
 package enum StateImage {
     /// The newest format version this build reads and writes.
-    package static let version: UInt16 = 5
+    package static let version: UInt16 = 6
     /// The oldest format version this build reads. It is also written while the feature level requires it.
     package static let oldestVersion: UInt16 = 1
 
@@ -40,6 +40,7 @@ package enum StateImage {
         case etcd = 18
         case room = 19
         case quota = 20
+        case charge = 21
 
         /// Whether the globals declare the number of such records. For later kinds, the state hash reveals a missing one.
         var isCounted: Bool { rawValue <= Kind.pathGuard.rawValue }
@@ -73,8 +74,12 @@ package enum StateImage {
         static let hasNumber: UInt8 = 1
         static let wasReplay: UInt8 = 2
         static let hasStepResults: UInt8 = 4
-        static let all: UInt8 = 7
+        static let hasAccount: UInt8 = 8
+        static let withoutAccount: UInt8 = 7
     }
+
+    /// A client's record has no flags, so this bit of its count of outcomes says that an account follows.
+    static let clientHasAccount: UInt64 = 1 << 63
 
     /// The upper bound on decoded counters, so that adding two of them cannot overflow.
     static let numberMax: UInt64 = 1 << 62

@@ -33,7 +33,8 @@ package struct StateImageReader: Sendable {
         var reader = ByteReader(piece)
         while reader.remaining > 0 {
             let record: StateImageRecord
-            do throws(ByteError) { record = try StateImageRecord(decoding: &reader) } catch { throw .malformed(error) }
+            do throws(ByteError) { record = try StateImageRecord(decoding: &reader, hasShares: state.hasShares) } catch
+            { throw .malformed(error) }
             switch record {
             case .newer(let version): throw .newerVersion(version)
             case .globals(let globals):
@@ -86,6 +87,7 @@ package struct StateImageReader: Sendable {
             case .etcd(let space): try take(space)
             case .room(let room): try take(room)
             case .quota(let quota): try take(quota)
+            case .charge(let charge): try take(charge)
             }
         }
     }
@@ -227,6 +229,13 @@ package struct StateImageReader: Sendable {
         guard state.featureLevel >= CapacityLimits.featureLevel, (try? state.tree.set(record)) != nil else {
             throw .inconsistent("an invalid quota")
         }
+    }
+
+    private mutating func take(_ charge: ChargeRecord) throws(StateImageError) {
+        try enter(.charge)
+        try checkAscending(to: charge.key)
+        guard state.hasShares else { throw .inconsistent("a charge that needs a higher feature level") }
+        try state.tree.charges.restore(charge)
     }
 
     private mutating func take(_ event: RetainedEvent) throws(StateImageError) {

@@ -39,8 +39,10 @@ enum StateImageRecord {
     case etcd(EtcdSpace)
     case room(Room)
     case quota(QuotaRecord)
+    case charge(ChargeRecord)
 
-    init(decoding reader: inout ByteReader) throws(ByteError) {
+    /// - Parameter hasShares: whether the feature level allows accounts.
+    init(decoding reader: inout ByteReader, hasShares: Bool) throws(ByteError) {
         guard let kind = StateImage.Kind(rawValue: try reader.readUInt8()) else { throw .invalid }
         switch kind {
         case .globals:
@@ -51,8 +53,8 @@ enum StateImageRecord {
         case .directory: self = .directory(try DirectoryRecord(decoding: &reader))
         case .event: self = .event(try RetainedEvent(decoding: &reader))
         case .origin: self = .origin(try OriginRecord(decoding: &reader))
-        case .client: self = .client(try ClientRecord(decoding: &reader))
-        case .outcome: self = .outcome(try OutcomeRecord(decoding: &reader))
+        case .client: self = .client(try ClientRecord(decoding: &reader, hasShares: hasShares))
+        case .outcome: self = .outcome(try OutcomeRecord(decoding: &reader, hasShares: hasShares))
         case .lease: self = .lease(try LeaseRecord(decoding: &reader))
         case .lock: self = .lock(try LockRecord(decoding: &reader))
         case .waiter: self = .waiter(try LockWaiterRecord(decoding: &reader))
@@ -67,6 +69,7 @@ enum StateImageRecord {
         case .etcd: self = .etcd(try EtcdSpace(decoding: &reader))
         case .room: self = .room(try Room(decoding: &reader))
         case .quota: self = .quota(try QuotaRecord(decoding: &reader))
+        case .charge: self = .charge(try ChargeRecord(decoding: &reader))
         }
     }
 }
@@ -276,14 +279,20 @@ extension ClientRecord {
         writer.write(done)
         writer.write(lastSeen)
         writer.write(queuedAt)
-        writer.write(openCount)
+        writer.write(openCount | (account == .common ? 0 : StateImage.clientHasAccount))
+        if account != .common { writer.write(account.rawValue) }
     }
 
-    fileprivate init(decoding reader: inout ByteReader) throws(ByteError) {
+    fileprivate init(decoding reader: inout ByteReader, hasShares: Bool) throws(ByteError) {
         let key = try reader.readBytes(count: IdempotencyTables.idBytes)
         self.init(
             key: key, done: try reader.readUInt64(), lastSeen: try reader.readNumber(),
-            queuedAt: try reader.readNumber(), openCount: try reader.readNumber())
+            queuedAt: try reader.readNumber(), openCount: try reader.readUInt64())
+        if hasShares, openCount >= StateImage.clientHasAccount {
+            openCount -= StateImage.clientHasAccount
+            account = try reader.readAccount()
+        }
+        guard openCount <= StateImage.numberMax else { throw .tooLong }
     }
 }
 
@@ -295,26 +304,29 @@ extension OutcomeRecord {
         writer.write(outcome.revision)
         let number: UInt8 = outcome.number == nil ? 0 : StateImage.OutcomeFlag.hasNumber
         let steps: UInt8 = outcome.stepResults.isEmpty ? 0 : StateImage.OutcomeFlag.hasStepResults
-        writer.write(number | steps | (outcome.wasReplay ? StateImage.OutcomeFlag.wasReplay : 0))
+        let charged: UInt8 = account == .common ? 0 : StateImage.OutcomeFlag.hasAccount
+        writer.write(number | steps | charged | (outcome.wasReplay ? StateImage.OutcomeFlag.wasReplay : 0))
         if let number = outcome.number { writer.write(number) }
         writer.write(operationHash)
         writer.write(storedAt)
+        if account != .common { writer.write(account.rawValue) }
         writer.writeBytes(key)
         guard !outcome.stepResults.isEmpty else { return }
         writer.write(UInt32(outcome.stepResults.count))
         for result in outcome.stepResults { result.encode(into: &writer) }
     }
 
-    fileprivate init(decoding reader: inout ByteReader) throws(ByteError) {
+    fileprivate init(decoding reader: inout ByteReader, hasShares: Bool) throws(ByteError) {
         guard let verdict = StoredOutcome.Verdict(byte: try reader.readUInt8()) else { throw .invalid }
         let settingNumber = try reader.readUInt16()
         let setting = Setting(rawValue: settingNumber)
         guard settingNumber == 0 || setting != nil else { throw .invalid }
         let revision = try reader.readNumber()
-        let flags = try reader.readUInt8()
-        guard flags & ~StateImage.OutcomeFlag.all == 0 else { throw .invalid }
+        let flags = try reader.readFlags(
+            StateImage.OutcomeFlag.withoutAccount | (hasShares ? StateImage.OutcomeFlag.hasAccount : 0))
         let number = flags & StateImage.OutcomeFlag.hasNumber == 0 ? nil : try reader.readUInt64()
         let (hash, storedAt) = (try reader.readUInt128(), try reader.readNumber())
+        let account = flags & StateImage.OutcomeFlag.hasAccount == 0 ? Account.common : try reader.readAccount()
         let key = try reader.readBytes(limit: 1 + ModelLimits.idempotencyKeyBytesMax)
         var outcome = StoredOutcome(
             revision: revision, verdict: verdict, number: number, setting: setting,
@@ -325,7 +337,7 @@ extension OutcomeRecord {
             outcome.stepResults.reserveCapacity(count)
             for _ in 0..<count { outcome.stepResults.append(try StoredOutcome.StepResult(decoding: &reader)) }
         }
-        self.init(key: key, outcome: outcome, operationHash: hash, storedAt: storedAt)
+        self.init(key: key, outcome: outcome, operationHash: hash, storedAt: storedAt, account: account)
     }
 }
 

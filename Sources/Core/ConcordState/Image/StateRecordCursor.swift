@@ -40,6 +40,7 @@ struct StateRecordCursor: Sendable {
             ListWalk(state.tree.etcd == EtcdSpace() ? [] : [state.tree.etcd]),
             ListWalk(RoomRecord(state.room).map { [$0] } ?? []),
             ListWalk(state.tree.quotas.records),
+            IndexWalk(state.tree.charges.records),
         ]
         walks.reverse()
         recordsCount = walks.reduce(0) { $0 &+ $1.count }

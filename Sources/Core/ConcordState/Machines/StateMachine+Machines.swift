@@ -48,7 +48,7 @@ extension StateMachine {
 
     package var machinesCount: UInt64 { count(startingWith: ConsulSpace.machine.stored([])) }
 
-    private func count(startingWith prefix: [UInt8]) -> UInt64 {
+    func count(startingWith prefix: [UInt8]) -> UInt64 {
         let range = ConsulSubject.range(startingWith: prefix)
         return tree.nodes.count(from: range.lower, before: range.upper)
     }
@@ -69,15 +69,14 @@ extension StateMachine {
                 return
             }
         }
-        guard old != nil || machinesCount < MachineLimits.machinesMax else {
-            throw RefusalError(.limitExceeded, number: MachineLimits.machinesMax)
-        }
+        if old == nil { try checkShare(of: .machines) }
         let key = ConsulSpace.machine.stored(wanted.name.folded)
         try tree.checkCapacity(
             nodes: old == nil ? 1 : 0, bytesAdded: key.count + stored.value.count + Int(StateLimits.leaseBytes),
             bytesRemoved: 0, reserve: .whole, settings, change)
-        let lease = try tree.leases.grant(ttlMilliseconds: wanted.ttlMilliseconds, owner: owner, settings, change)
+        let lease = try tree.grantLease(ttlMilliseconds: wanted.ttlMilliseconds, owner: owner, settings, change)
         tree.store(Body(key: key, value: stored.value, lease: lease), change)
+        tree.charges.charge(.machines, key, to: sender.account)
         tree.services.changedLeases.append(lease)
         setSilence(nil, on: wanted.name, change)
     }

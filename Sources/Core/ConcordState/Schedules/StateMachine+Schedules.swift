@@ -83,6 +83,7 @@ extension StateMachine {
         let claim = LockClaimRequest(lock: request.lock, lease: request.lease)
         _ = try locks.acquire(claim, &tree.leases, clock: clock, settings, change)
         store(record, change)
+        tree.charges.charge(.schedules, ConsulSpace.schedule.stored(record.lock.bytes), to: sender.account)
         return started(run)
     }
 
@@ -114,14 +115,12 @@ extension StateMachine {
     private func checkCapacity(
         for record: ScheduleRecord, replacing old: ScheduleRecord?, _ change: ChangeContext
     ) throws(RefusalError) {
-        guard old != nil || schedulesCount < ScheduleLimits.schedulesMax else {
-            throw RefusalError(.limitExceeded, number: ScheduleLimits.schedulesMax)
-        }
+        if old == nil { try checkShare(of: .schedules) }
         let keyBytes = old == nil ? 2 + record.lock.count : 0
         let claimBytes = record.lock.count + Int(StateLimits.claimBytes)
         try tree.checkCapacity(
             nodes: old == nil ? 1 : 0, bytesAdded: keyBytes + record.value.count + claimBytes,
-            bytesRemoved: old?.value.count ?? 0, settings, change)
+            bytesRemoved: old?.value.count ?? 0, reserve: hasShares ? .whole : .none, settings, change)
     }
 
     private func started(_ run: ScheduledRun) -> Outcome {

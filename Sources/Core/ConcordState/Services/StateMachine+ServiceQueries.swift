@@ -11,7 +11,8 @@ extension StateMachine {
         var found: [RegisteredInstance] = []
         var cursor = tree.nodes.seek(prefix)
         while let record = tree.nodes.record(at: cursor), record.keyBytes.starts(with: prefix) {
-            try budget.spend(StateLimits.stepsPerNode)
+            // The margin beyond the limit must not make the list too long for an answer.
+            if found.count < StateLimits.instancesMax { try budget.spend(StateLimits.stepsPerNode) }
             // Each reader keeps its own copy until that is encoded, unless the answer comes from a job. So a turn copies
             // no more than the megabyte with which a waiting response is charged.
             let copySteps = record.body.bytes.count / StateLimits.heldBytesPerStep
@@ -38,7 +39,7 @@ extension StateMachine {
     }
 
     func services(_ budget: inout StepBudget) throws(StepBudgetExceeded) -> [ServiceView] {
-        try budget.spend(Int(tree.services.tallies.count) * StateLimits.stepsPerNode)
+        try budget.spend(Int(min(tree.services.tallies.count, StateLimits.instancesMax)) * StateLimits.stepsPerNode)
         try budget.spendFromTurn(Int(tree.services.tallies.count) * StateLimits.extraStepsPerView)
         return tree.services.tallies.all.map { tally in
             let isInPanic = tally.isInPanic(settings)

@@ -24,9 +24,7 @@ extension StateMachine {
             try verify(registration.machine, for: registration.checks)
             done = try register(name.key, registration, change)
         case .setDraining(let name, let lease, let isDraining):
-            var instance = try instance(at: name.key, ownedBy: lease)
-            instance.value.isDraining = isDraining
-            done = try put(instance, change)
+            done = try setDraining(isDraining, of: try instance(at: name.key, ownedBy: lease), change)
         case .deregister(let name, let lease):
             _ = try instance(at: name.key, ownedBy: lease)
             done = NodeWriteResult(status: .deleted, node: tree.remove(name.key, change), number: 1)
@@ -69,6 +67,21 @@ extension StateMachine {
         return result
     }
 
+    /// No quota refuses a drain. The way back is paced, which also bounds the drains.
+    private mutating func setDraining(_ isDraining: Bool, of old: Instance, _ change: ChangeContext)
+        throws(RefusalError) -> NodeWriteResult
+    {
+        var instance = old
+        instance.value.isDraining = isDraining
+        do {
+            return try put(instance, change)
+        } catch {
+            guard hasShares, isDraining, error.code == .overQuota else { throw error }
+            if !old.value.isDraining { rewrite(instance, change) }
+            return NodeWriteResult(status: .replaced, node: tree.currentVersion(old.key.bytes, old.key.count))
+        }
+    }
+
     /// Stores a change of health. No quota refuses it, or a full cluster would go on listing a dead instance.
     mutating func rewrite(_ instance: Instance, _ change: ChangeContext) {
         guard let location = tree.nodes.find(instance.key.bytes) else {
@@ -102,27 +115,24 @@ extension StateMachine {
             }
         }
         var result = try put(Instance(key: key, lease: lease, value: value), change)
+        tree.charges.charge(instance: key, with: registration.checks, to: sender.account)
         result.number = isDraining ? 1 : 0
         return result
     }
 
     func checkMayRegister(at key: Key, lease: LeaseID?) throws(RefusalError) {
         if let present = instance(at: key) { return try present.checkKind(lease) }
-        guard tree.instancesCount < StateLimits.instancesMax else {
-            throw RefusalError(.limitExceeded, number: StateLimits.instancesMax)
-        }
+        try checkShare(of: .instances)
     }
 
     func checkLimits(adding new: [CheckDefinition], replacing old: [HealthCheck]) throws(RefusalError) {
         func growth(_ counts: (CheckDefinition) -> Bool) -> Int {
             new.count(where: counts) - old.count { counts($0.definition) }
         }
-        guard probedChecksCount + growth(\.isProbed) <= HealthLimits.probedChecksMax else {
-            throw RefusalError(ServiceRule.probedChecksLimit)
-        }
-        guard tree.services.ttlChecksCount + growth({ $0.ttlMilliseconds != nil }) <= HealthLimits.ttlChecksMax else {
-            throw RefusalError(ServiceRule.ttlChecksLimit)
-        }
+        try checkShare(of: .probedChecks, adding: growth(\.isProbed), else: RefusalError(ServiceRule.probedChecksLimit))
+        try checkShare(
+            of: .ttlChecks, adding: growth { $0.ttlMilliseconds != nil }, else: RefusalError(ServiceRule.ttlChecksLimit)
+        )
     }
 
     /// An unchanged check keeps its status, except that a new lease does not inherit the reports of the old process.
@@ -167,6 +177,12 @@ extension StateMachine {
             tree.services.statusChangesCount += 1
         }
         if check.status != status || !check.hasResult { check.reason = HealthCheck.shortened(reason) }
+        // A status is never refused, so its text must not take the room of other tokens' locks.
+        if hasShares, isAccessEnabled, case let reserve = reserveLevels.bytes, reserve.used > reserve.limit,
+            check.reason.utf8.count > health.checks[position].reason.utf8.count
+        {
+            check.reason = ""
+        }
         check.status = status
         check.hasResult = true
         check.replaceHiddenLease(position: position, change)

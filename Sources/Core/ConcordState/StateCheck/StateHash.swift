@@ -103,6 +103,7 @@ enum StateHash {
     static func digest(of record: OutcomeRecord) -> UInt128 {
         var stream = begin(record.outcome, operationHash: record.operationHash, storedAt: record.storedAt)
         stream.add(record.key, from: 0, count: record.key.count)
+        if record.account != .common { stream.add(record.account.rawValue) }
         return finish(stream, with: record.outcome.stepResults)
     }
 
@@ -158,6 +159,7 @@ enum StateHash {
         stream.add(client.queuedAt)
         stream.add(client.openCount)
         stream.add(client.key, from: 0, count: client.key.count)
+        if client.account != .common { stream.add(client.account.rawValue) }
         return stream.finish()
     }
 
@@ -272,7 +274,7 @@ extension StateMachine {
         let tables =
             tree.digest &+ tree.history.digest &+ idempotency.digest &+ idempotency.origins.digest &+ membership.digest
             &+ tree.leases.digest &+ locks.digest &+ guards.digest &+ topics.digest &+ accessVersion
-            &+ tree.deadlines.digest &+ tree.etcd.digest &+ tree.quotas.digest &+ roomDigest
+            &+ tree.deadlines.digest &+ tree.etcd.digest &+ tree.quotas.digest &+ roomDigest &+ tree.charges.digest
         return StateSummary(
             revision: revision, epoch: epoch, featureLevel: featureLevel, nodesCount: nodesCount, bytes: stateBytes,
             historyBytes: tree.history.bytes, retriesBytes: idempotency.bytes,

@@ -6,21 +6,25 @@ package import ConcordModel
 extension StateMachine {
     mutating func perform(_ operation: TopicOperation, _ change: ChangeContext) throws(RefusalError) -> Outcome {
         var result = OperationResult(status: .topicChanged, key: operation.topic ?? .root, node: nil)
+        let countBefore = topics.topicsCount
         switch operation {
         case .publish(let topic, let value):
             result.status = .published
-            result.number = Int64(clamping: try topics.publish(value, to: topic, clock: clock, settings, change))
+            result.number = Int64(
+                clamping: try topics.publish(value, to: topic, clock: clock, tree.charges, settings, change))
         case .retain(let topic, let retention):
             if !topics.record(topic.bytes).exists { result.status = .topicCreated }
-            try topics.setRetention(retention, of: topic, settings, change)
+            try topics.setRetention(retention, of: topic, tree.charges, settings, change)
         case .delete(let topic):
             result.status = .topicDeleted
             try topics.delete(topic, change)
+            tree.charges.release(.topics, topic.bytes)
         case .expire:
             guard topics.expire(clock: clock) > 0 else {
                 return Outcome(revision: revision, verdict: .applied([result]))
             }
         }
+        if topics.topicsCount > countBefore { tree.charges.charge(.topics, result.key.bytes, to: sender.account) }
         revision = Revision(change.revision)
         return Outcome(revision: revision, verdict: .applied([result]))
     }

@@ -21,6 +21,8 @@ struct TopicTable: Sendable {
     /// The bytes this table counts towards `stateBytesMax`.
     var bytes: UInt64 { recordBytes + messageBytes }
 
+    var level: PoolLevel { PoolLevel(pool: .topics, used: topicsCount, limit: StateLimits.topicsMax) }
+
     var nextDeadline: UInt64? { byDeadline.count == 0 ? nil : byDeadline.record(at: byDeadline.start)?.number }
 
     /// Returns the record for a name, whether or not such a topic has ever existed.
@@ -38,12 +40,13 @@ struct TopicTable: Sendable {
 
     /// Appends a message and returns its offset.
     mutating func publish(
-        _ value: [UInt8], to key: Key, clock: UInt64, _ settings: ReplicatedSettings, _ change: ChangeContext
+        _ value: [UInt8], to key: Key, clock: UInt64, _ charges: ChargeTable, _ settings: ReplicatedSettings,
+        _ change: ChangeContext
     ) throws(RefusalError) -> UInt64 {
         guard UInt64(value.count) <= settings[.valueBytesMax] else {
             throw RefusalError(.tooLarge, number: settings[.valueBytesMax], setting: .valueBytesMax)
         }
-        var (topic, addedBytes) = try open(key, change)
+        var (topic, addedBytes) = try open(key, charges, change)
         if let retention = topic.retention, UInt64(value.count) > retention.bytes {
             throw RefusalError(.messageTooLarge, number: retention.bytes)
         }
@@ -63,10 +66,11 @@ struct TopicTable: Sendable {
     }
 
     mutating func setRetention(
-        _ retention: RetentionPolicy, of key: Key, _ settings: ReplicatedSettings, _ change: ChangeContext
+        _ retention: RetentionPolicy, of key: Key, _ charges: ChargeTable, _ settings: ReplicatedSettings,
+        _ change: ChangeContext
     ) throws(RefusalError) {
         guard retention.isValid else { throw RefusalError(.invalidRequest) }
-        var (topic, addedBytes) = try open(key, change)
+        var (topic, addedBytes) = try open(key, charges, change)
         try change.checkStateSize(added: addedBytes, settings)
         topic.retention = retention
         removeMessages(of: &topic, through: excess(of: topic, adding: nil).lastKey)
@@ -110,13 +114,13 @@ struct TopicTable: Sendable {
     }
 
     /// Returns an existing topic, or a new one that is not stored yet and the bytes that storing it will add.
-    private func open(_ key: Key, _ change: ChangeContext) throws(RefusalError) -> (TopicRecord, addedBytes: UInt64) {
+    private func open(_ key: Key, _ charges: ChargeTable, _ change: ChangeContext) throws(RefusalError) -> (
+        TopicRecord, addedBytes: UInt64
+    ) {
         var topic = record(key.bytes)
         guard !topic.exists else { return (topic, 0) }
         guard TopicTable.isName(key.bytes) else { throw RefusalError(.invalidRequest) }
-        guard topicsCount < StateLimits.topicsMax else {
-            throw RefusalError(.limitExceeded, number: StateLimits.topicsMax)
-        }
+        try charges.check(in: level, change.sender)
         topic.retention = RetentionPolicy()
         if topic.waitingOffset > 1 { topic.startOffset = change.revision + 1 }
         topic.nextOffset = topic.startOffset

@@ -5,6 +5,8 @@ struct RefusalError: Error, Equatable {
     let code: RefusalCode
     var number: UInt64?
     var setting: Setting?
+    /// The pool that has no more room for the sender.
+    var pool: SharedPool?
     /// For a guarded path, the lock whose token is missing. For a quota, its stored prefix.
     var lock: Key?
 

@@ -14,6 +14,7 @@ struct Tree: Sendable {
     var deadlines = NodeDeadlines()
     @Indirect var services = ServiceIndex()
     @Indirect var etcd = EtcdSpace()
+    @Indirect var charges = ChargeTable()
     @Indirect var quotas = QuotaTable()
     /// Spares a write the look at `quotas`.
     var hasQuotas = false
@@ -59,6 +60,9 @@ struct ChangeContext {
     /// The cluster clock.
     let clock: UInt64
     let featureLevel: UInt16
+    let sender: Sender
+
+    var hasShares: Bool { featureLevel >= CapacityLimits.sharesFeatureLevel }
 }
 
 // MARK: - Create, replace and remove
@@ -89,7 +93,7 @@ extension Tree {
             body, by: 1, isCounted: isCounted, number: number, revision: change.revision)
         digest &+= record.digest
         bytes += record.countedBytes
-        if hasQuotas { quotas.count(nil, becoming: body, clock: change.clock) }
+        if hasQuotas { quotas.count(nil, becoming: body, change) }
         bodyBytesMax = max(bodyBytesMax, body.bytes.count)
         if body.isEtcd { etcdKeysCount += 1 } else if !isCounted, !body.isConsul { uncountedNodes += 1 }
         nodes.insert(record)
@@ -150,7 +154,7 @@ extension Tree {
         }
         digest = digest &- old.digest &+ written
         bytes = bytes - UInt64(old.body.bytes.count) + UInt64(body.bytes.count)
-        if hasQuotas { quotas.count(old.body, becoming: body, clock: change.clock) }
+        if hasQuotas { quotas.count(old.body, becoming: body, change) }
         bodyBytesMax = max(bodyBytesMax, body.bytes.count)
         let version = NodeVersion(
             body: body, createRevision: old.createRevision, modifyRevision: change.revision, version: old.version + 1,
@@ -178,11 +182,12 @@ extension Tree {
             old.body, by: -1, isCounted: old.isCounted, number: number, revision: change.revision)
         digest &-= old.digest
         bytes -= old.countedBytes
-        if hasQuotas { quotas.count(old.body, becoming: nil, clock: nil) }
+        if hasQuotas { quotas.count(old.body, becoming: nil, nil) }
         if old.body.isEtcd { etcdKeysCount -= 1 } else if !old.isCounted, !old.body.isConsul { uncountedNodes -= 1 }
         tombstones.insert(TombstoneRecord(body: old.body, lastEvent: number))
         if old.body.hasAttributes { deadlines.remove(key) }
         if old.body.mayBeInstance { services.replace(old.body, with: nil) }
+        if old.body.mayBeInstance || old.body.isConsul { charges.release(hiddenNode: key) }
         if old.isCounted, membership?.before.childrenCount == 1 { updateDeadline(ofParentOf: key, change) }
 
         let event = RetainedEvent(

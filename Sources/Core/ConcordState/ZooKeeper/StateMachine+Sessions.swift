@@ -8,11 +8,11 @@ extension StateMachine {
         switch operation {
         case .openSession(let ttlMilliseconds, let digest):
             // A client needs a session even to delete, so a full store must not refuse one.
-            let session = try tree.leases.grant(
-                ttlMilliseconds: ttlMilliseconds, owner: tokenID(of: command), ignoresQuota: hasZNodeExtensions,
+            let session = try tree.grantLease(
+                ttlMilliseconds: ttlMilliseconds, owner: tokenID(of: command), passwordDigest: digest,
+                ignoresQuota: hasZNodeExtensions,
                 settings, change(.client, wallMilliseconds: command.wallMilliseconds))
             revision = Revision(session.rawValue)
-            tree.leases.update(session) { ($0.passwordDigest, $0.attachment) = (digest, 1) }
             return outcome(.leaseGranted, number: ttlMilliseconds)
         case .resumeSession(let session, let digest):
             guard sessionTimeout(of: session, passwordDigest: digest) != nil else { throw RefusalError(.leaseExpired) }
@@ -64,6 +64,11 @@ extension StateMachine {
     private mutating func bind(_ session: LeaseID, to token: Principal) {
         guard hasZNodeExtensions, tree.leases.record(session)?.writer != token.bytes else { return }
         tree.leases.update(session) { $0.writer = token.bytes }
+        // A client shows its token only after it has got a session. One that is beyond its share does not take the
+        // session over, or it could go on opening others at nobody's cost.
+        if hasShares, (try? checkShare(of: .leases)) != nil {
+            tree.charges.charge(.leases, session.recordKey, to: sender.account)
+        }
     }
 
     private func checkAttached(_ attachment: SessionAttachment) throws(RefusalError) {

@@ -8,6 +8,21 @@ extension StateMachine {
     mutating func run(_ steps: [ZNodeStep], in session: LeaseID, as caller: ZNodeCaller, at wallMilliseconds: UInt64)
         -> ZNodeResult
     {
+        let result = runInOrder(steps, in: session, as: caller, at: wallMilliseconds)
+        guard steps.count > 1, case .failed(_, let error) = result, error == .overQuota || error == .quotaExceeded
+        else {
+            return result
+        }
+        let second = keepingIfNetEffectFits { state -> ZNodeResult? in
+            let result = state.runInOrder(steps, in: session, as: caller, at: wallMilliseconds)
+            return if case .applied = result { result } else { nil }
+        }
+        return second ?? result
+    }
+
+    private mutating func runInOrder(
+        _ steps: [ZNodeStep], in session: LeaseID, as caller: ZNodeCaller, at wallMilliseconds: UInt64
+    ) -> ZNodeResult {
         // A single step changes nothing before its last check, and a copy would make it duplicate pages.
         let original = steps.count > 1 ? tree : nil
         let firstEvent = tree.history.next

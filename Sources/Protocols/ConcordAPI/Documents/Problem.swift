@@ -90,3 +90,8 @@ extension Problem: Codable {
         if valuesOmitted { try members.encode(true, forKey: .valuesOmitted) }
     }
 }
+
+extension Problem {
+    /// Tells this overload from a member's own. Clients compare it with the text of released members, so it is fixed.
+    package static let fullRetryTableDetail = "the table of clients and idempotency keys is full; send it again later"
+}

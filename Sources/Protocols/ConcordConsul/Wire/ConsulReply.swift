@@ -107,6 +107,10 @@ extension ConsulReply {
     }
 
     init(_ refusal: Refusal, of principal: Principal) {
+        if let share = refusal.share {
+            self.init(500, "nothing happened: " + share.refusalText)
+            return
+        }
         let limit = refusal.setting.map { "the setting \($0.name)" } ?? "the limit of \(refusal.number ?? 0)"
         switch refusal.code {
         case .unauthenticated: self.init(.unauthenticated, of: principal)

@@ -138,9 +138,7 @@ extension Problem {
             self.init(.limitExceeded, Problem.fixedLimitDetail(refusal.number ?? 0, pending), path: visiblePath)
         case .limitExceeded: self.init(.limitExceeded, Problem.limitDetail(refusal), path: visiblePath)
         case .overloaded:
-            self.init(
-                .overloaded, "the table of clients and idempotency keys is full; send it again later",
-                retryAfterMilliseconds: 1000)
+            self.init(.overloaded, Problem.fullRetryTableDetail, retryAfterMilliseconds: 1000)
         case .idempotencyConflict:
             self.init(
                 .idempotencyConflict, "this Idempotency-Key was used for another request; take a new key for this one")
@@ -177,6 +175,7 @@ extension Problem {
         case .memberInfoOutdated, .otherTerm, .etcdRule:
             self.init(.internal, "the write belongs to an earlier leadership and had no effect", path: path)
         }
+        if let share = refusal.share { detail = "\(share.refusalText): \(detail)" }
     }
 
     /// The refusal is stored under a write's idempotency token, so the same request would only replay it.

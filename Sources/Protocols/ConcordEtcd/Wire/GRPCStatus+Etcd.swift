@@ -101,6 +101,10 @@ extension GRPCStatus {
     }
 
     private init(_ refusal: Refusal, of principal: Principal) {
+        if let share = refusal.share {
+            self.init(.resourceExhausted, "concord: " + share.refusalText)
+            return
+        }
         switch refusal.code {
         case .etcdRule:
             self = EtcdRule(rawValue: UInt8(clamping: refusal.number ?? 0)).map(GRPCStatus.init) ?? .timeout

@@ -16,7 +16,7 @@ extension Diagnosis {
             add(
                 "table_full", severity, subject: table.name,
                 "The table of \(table.name) holds \(table.used) of \(table.limit). Beyond that, new ones are refused"
-                    + (table.setting == nil ? "." : " with 429."),
+                    + (table.setting == nil ? "." : " with 429.") + heaviestUser(of: table.pool),
                 advice: table.setting.map { "'concord top' shows who is busy. \(habit), or \(remedy(for: $0))." }
                     ?? "Remove those that are not needed. This limit is fixed.")
         }
@@ -27,6 +27,13 @@ extension Diagnosis {
                 "quota_full", .warning, subject: prefix, "\(prefix) \(text).",
                 advice: "'concord du \(prefix)' shows what it holds, and 'concord quota set' raises the quota.")
         }
+    }
+
+    private func heaviestUser(of pool: SharedPool?) -> String {
+        guard let share = pool.flatMap(state.heaviestUser) else { return "" }
+        let name = namesTokens ? "The token \(String(decoding: share.token, as: UTF8.self))" : "One token"
+        return " \(share.token.isEmpty ? "A former token or the admin socket" : name) holds \(share.held) of the "
+            + "\(share.pool.name), and lighter users have a margin."
     }
 
     /// The last percent may be too small for a write.
@@ -54,7 +61,8 @@ extension Diagnosis {
         if setting == .stateBytesMax, used + state.setting(.valueBytesMax) > limit { severity = .error }
         add(
             "state_full", severity, subject: setting.name,
-            "The state holds \(text(used)) of \(text(limit)). Writes that would go beyond are refused with 507.",
+            "The state holds \(text(used)) of \(text(limit)). Writes that would go beyond are refused with 507."
+                + heaviestUser(of: setting == .stateBytesMax ? .reserveBytes : .reserveNodes),
             advice: "'concord du' shows who holds it. Delete some, or \(remedy(for: setting)).")
     }
 

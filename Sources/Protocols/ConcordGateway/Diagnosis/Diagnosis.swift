@@ -11,7 +11,7 @@ package struct Diagnosis {
     let status: StatusView
     let members: [MemberCondition]
     let wallMilliseconds: UInt64
-    private let namesTokens: Bool
+    let namesTokens: Bool
     private var found: [DoctorFinding] = []
 
     /// - Parameter namesTokens: whether the viewer may list the tokens.

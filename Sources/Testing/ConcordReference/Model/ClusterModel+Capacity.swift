@@ -25,10 +25,24 @@ extension ClusterModel {
 
     /// Whether each quota around these new nodes has room for its share of them.
     func quotasAllow(creating paths: [String]) -> Bool {
-        quotas.allSatisfy { prefix, limits in
-            let added = paths.count { $0.asPrefix.hasPrefix(prefix) }
-            return added == 0 || keysCount(in: prefix) + added <= limits["keys"]?.number ?? .max
-        }
+        defersLimits
+            || quotas.allSatisfy { prefix, limits in
+                let added = paths.count { $0.asPrefix.hasPrefix(prefix) }
+                return added == 0 || keysCount(in: prefix) + added <= limits["keys"]?.number ?? .max
+            }
+    }
+
+    /// Runs a write without limits on the number of nodes, and keeps it if it has taken no count beyond its limit.
+    mutating func keepingIfNetEffectFits<Reply>(_ write: (inout ClusterModel) -> Reply?) -> Reply? {
+        var changed = self
+        changed.defersLimits = true
+        guard featureLevel >= 6, let reply = write(&changed),
+            changed.nodesCount <= max(nodesCount, setting("state_nodes_max")),
+            quotas.allSatisfy({ changed.keysCount(in: $0) <= max(keysCount(in: $0), $1["keys"]?.number ?? .max) })
+        else { return nil }
+        self = changed
+        defersLimits = false
+        return reply
     }
 
     /// A prefix holds its own node too.

@@ -1,7 +1,12 @@
 // Transactions: comparisons see the state before, a write sees the writes before it, and reads see the state after.
 
 extension ClusterModel {
-    mutating func transact(_ request: APIRequest) throws(ModelReply) -> ModelReply {
+    mutating func transactByNetEffect(_ request: APIRequest) throws(ModelReply) -> ModelReply {
+        if let reply = keepingIfNetEffectFits({ try? $0.transact(request) }) { return reply }
+        return try transact(request)
+    }
+
+    private mutating func transact(_ request: APIRequest) throws(ModelReply) -> ModelReply {
         let succeeded = request.body["if"]?.elements.allSatisfy(holds) ?? true
         let steps = request.body[succeeded ? "then" : "else"]?.elements ?? []
         let original = self

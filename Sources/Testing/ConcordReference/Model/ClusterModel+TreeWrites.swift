@@ -178,7 +178,7 @@ extension ClusterModel {
     /// - Parameter paths: those of the new nodes that lie in the tree.
     func checkRoom(forNodes count: Int, at paths: [String] = []) throws(ModelReply) {
         guard count <= setting("nodes_changed_max") else { throw .problem("limit_exceeded") }
-        guard nodesCount + count <= setting("state_nodes_max"), quotasAllow(creating: paths) else {
+        guard defersLimits || nodesCount + count <= setting("state_nodes_max"), quotasAllow(creating: paths) else {
             throw .problem("no_space")
         }
     }

@@ -64,6 +64,15 @@ extension ClusterModel {
 
     /// Runs the steps of one request in one revision, or not at all.
     mutating func write(_ steps: [Step], isMulti: Bool, as caller: ZooKeeperCaller) -> ZooKeeperPacket {
+        let kept = keepingIfNetEffectFits { model -> ZooKeeperPacket? in
+            let before = model.revision
+            let reply = model.writeInOrder(steps, isMulti: isMulti, as: caller)
+            return model.revision > before ? reply : nil
+        }
+        return kept ?? writeInOrder(steps, isMulti: isMulti, as: caller)
+    }
+
+    private mutating func writeInOrder(_ steps: [Step], isMulti: Bool, as caller: ZooKeeperCaller) -> ZooKeeperPacket {
         var (changed, body) = (self, [UInt8]())
         for (position, step) in steps.enumerated() {
             do {

@@ -22,6 +22,8 @@ struct ClusterModel {
     var access = Access()
     /// The limits of each prefix, as they were sent.
     var quotas: [String: JSON] = [:]
+    /// Is set while a write runs whose net effect is judged afterwards.
+    var defersLimits = false
 
     /// What the log says about the command that is being applied; `nil` for a request that is not in the log.
     var command: LoggedCommand?
@@ -82,7 +84,7 @@ struct ClusterModel {
         if !["kv", "guards"].contains(family) { try check(request.fencingTokens, needing: []) }
         return switch family {
         case "kv": request.method == "GET" || request.isHead ? try readTree(request) : try writeTree(request)
-        case "txn": try transact(request)
+        case "txn": try transactByNetEffect(request)
         case "import": try importNodes(request)
         case "leases": try serveLeases(request)
         case "locks": try serveLocks(request)

@@ -1,7 +1,28 @@
 /// The outcomes that the cluster remembers for `Idempotency-Key` and `Concord-Client`.
 /// When an old one is forgotten is up to the product, so the log tells.
 struct Retries {
+    /// Who is charged for a record.
+    private struct Payer: Equatable {
+        /// Empty for the admin socket.
+        var token: String?
+        var isAdministration = false
+
+        init(of request: APIRequest, _ model: ClusterModel) {
+            guard model.featureLevel >= 6 else { return }
+            if model.access.isEnabled { token = request.isLocal ? "" : model.caller(of: request)?.id }
+            isAdministration = ["/v1/auth", "/v1/cluster", "/v1/quotas"].contains { request.template.hasPrefix($0) }
+        }
+
+        /// Beyond the limit, a payer may hold half of it, and four times what stays free of the margin.
+        func mayAdd(to payers: [Payer], limit: Int) -> Bool {
+            let (held, used) = (payers.count { $0 == self } + 1, payers.count + 1)
+            let free = limit + max(limit / 8, 64) - used
+            return used <= limit || held <= min((limit + 1) / 2, 4 * free) || isAdministration && held <= 1024
+        }
+    }
+
     private struct Client {
+        let payer: Payer
         var done = 0
         var heardAt = 0
         var outcomes: [Int: Outcome] = [:]
@@ -12,6 +33,7 @@ struct Retries {
         let operation: Int
         let reply: ModelReply
         let clock: Int
+        let payer: Payer
 
         func replay(of operation: Int, _ model: ClusterModel) -> ModelReply {
             guard operation == self.operation else { return Retries.refusal("idempotency_conflict", model) }
@@ -27,15 +49,16 @@ struct Retries {
     /// Applies a request from the log, unless it has been applied before.
     mutating func serve(_ request: APIRequest, operation: Int, on model: inout ClusterModel) -> ModelReply {
         if let denial = model.denial(of: request) { return denial }
+        let payer = Payer(of: request, model)
         let forgottenUpTo = model.command?.lacksRetryRecord == true ? model.clock - 600_000 : -1
         if let key = request.header("Idempotency-Key") {
             if keys[key]?.clock ?? .max <= forgottenUpTo { keys[key] = nil }
             if let known = keys[key] { return known.replay(of: operation, model) }
-            guard keys.count < model.setting("idempotency_keys_max") else {
+            guard payer.mayAdd(to: keys.values.map(\.payer), limit: model.setting("idempotency_keys_max")) else {
                 return Retries.refusal("overloaded", model)
             }
             let reply = Retries.stored(model.serve(request))
-            keys[key] = Outcome(operation: operation, reply: reply, clock: model.clock)
+            keys[key] = Outcome(operation: operation, reply: reply, clock: model.clock, payer: payer)
             return reply
         }
         guard let parts = request.header("Concord-Client")?.split(separator: "; ") else { return model.serve(request) }
@@ -44,9 +67,11 @@ struct Retries {
         if clients[id]?.heardAt ?? .max <= forgottenUpTo { clients[id] = nil }
         if clients[id] == nil {
             guard sequence == 1 else { return Retries.refusal("client_expired", model) }
-            guard clients.count < model.setting("clients_max") else { return Retries.refusal("overloaded", model) }
+            guard payer.mayAdd(to: clients.values.map(\.payer), limit: model.setting("clients_max")) else {
+                return Retries.refusal("overloaded", model)
+            }
         }
-        var client = clients[id] ?? Client()
+        var client = clients[id] ?? Client(payer: payer)
         client.done = max(client.done, numbers[1])
         guard sequence > client.done else { return Retries.refusal("conflict", model) }
         client.outcomes = client.outcomes.filter { $0.key > client.done }
@@ -56,7 +81,7 @@ struct Retries {
             return Retries.refusal("overloaded", model)
         }
         let reply = Retries.stored(model.serve(request))
-        client.outcomes[sequence] = Outcome(operation: operation, reply: reply, clock: model.clock)
+        client.outcomes[sequence] = Outcome(operation: operation, reply: reply, clock: model.clock, payer: payer)
         client.heardAt = model.clock
         return reply
     }

@@ -21,6 +21,11 @@ struct UndoPlan {
             }
         }
 
+        var shrinks: Bool {
+            guard case .update(let now, let then) = self else { return false }
+            return then.value?.bytes.count ?? 0 < now.value?.bytes.count ?? 0
+        }
+
         var action: String {
             switch self {
             case .create: "create"
@@ -60,10 +65,11 @@ struct UndoPlan {
         }
     }
 
-    /// Parents are created before their children, and deleted after them. Deletions come last, so that no container
-    /// that is to stay loses its last child.
+    /// Parents are created before their children, and deleted after them.
     private(set) var changes: [Change] = []
     private(set) var omissions: [Omission] = []
+    /// The same changes with those first that make room, so that a quota which holds the result holds each step too.
+    private(set) var writes: [Change] = []
 
     /// - Parameter keepsNew: whether nodes that exist only in `present` stay.
     init(from present: Subtree, to past: Subtree, keepsNew: Bool) {
@@ -89,6 +95,23 @@ struct UndoPlan {
             case (let now?, nil): deletions.append(.delete(now))
             }
         }
+        // A container that is to stay keeps one of its children until the end, or the cluster would remove it.
+        var needy = Set(keys.filter { past.nodes[$0]?.ttl != nil || present.nodes[$0]?.ttl != nil })
+        var deletedEarly: Set<[UInt8]> = []
+        var (early, late) = ([Change](), [Change]())
+        for deletion in deletions {
+            let key = Array(deletion.path.utf8)
+            if let parent = UndoPlan.ancestors(of: key).last, !deletedEarly.contains(parent),
+                needy.remove(parent) != nil
+            {
+                late.append(deletion)
+            } else {
+                early.append(deletion)
+                deletedEarly.insert(key)
+            }
+        }
+        writes = early.reversed() + changes.filter(\.shrinks)
+        writes += changes.filter { !$0.shrinks } + late.reversed()
         changes += deletions.reversed()
     }
 

@@ -15,7 +15,7 @@ struct UndoWriter {
     init(_ plan: UndoPlan, at top: String, _ client: ConcordClient) {
         self.client = client
         self.top = top
-        remaining = plan.changes[...]
+        remaining = plan.writes[...]
     }
 
     var remainingCount: Int { remaining.count }

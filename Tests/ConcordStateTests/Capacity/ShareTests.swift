@@ -146,6 +146,25 @@ import Testing
         }
     }
 
+    @Test(arguments: [SharedPool.reserveBytes, .reserveNodes])
+    func `the lock delays of an expired session take nothing from the others`(pool: SharedPool) throws {
+        var state = state(withSmall: pool)
+        let session = ConsulSession(
+            secret: 1, leaseMilliseconds: 20_000, lockDelayMilliseconds: 15_000, deletesKeys: false, document: [])
+        let hog = LeaseID(state.send(.consul(.createSession(session)), as: "greedy").revision.rawValue)
+        for _ in 0..<1500 {
+            let step = ConsulStep(.lock, Array(state.name().utf8), session: ConsulSessionID(lease: hog, secret: 1))
+            state.send(.consul(.transaction([step])), as: "greedy")
+        }
+        let full = state.machine.stateBytes
+        state.send(.lease(.expire([hog])), as: nil)
+        #expect(state.machine.stateBytes > full * 3 / 2)
+        var loaded = state
+        loaded.machine = try state.machine.verifiedCopy()
+        let counts = [try state.fill(pool, as: "light").count, try loaded.fill(pool, as: "light").count]
+        #expect(counts[0] > 10 && counts[0] == counts[1])
+    }
+
     @Test(arguments: 1...3 as ClosedRange<UInt64>)
     func `locks that come and go never add up against a light token`(seed: UInt64) throws {
         var (state, random) = (state(withSmall: .reserveBytes), SeededRandom(seed: seed))

@@ -17,13 +17,13 @@ struct RequestExecutor: Sendable {
         /// The lease that the request names. By default, the request belongs to the innermost enclosing scope.
         var lease: KeptLease?
 
-        /// Administration and the end of a lease must not wait until the cluster has room for a retry record.
+        /// Administration and releases must not wait until the cluster has room for a retry record.
         func goesWithoutID(after error: ConcordError) -> Bool {
             guard isWrite, error.code == .overloaded, error.detail.hasSuffix(Problem.fullRetryTableDetail) else {
                 return false
             }
-            return ["/v1/auth/", "/v1/cluster/", "/v1/quotas"].contains(where: request.target.hasPrefix)
-                || request.method == "DELETE" && request.target.hasPrefix("/v1/leases/")
+            let releases = request.method == "DELETE" ? ["/v1/leases/", "/v1/locks/", "/v1/services/"] : []
+            return (["/v1/auth/", "/v1/cluster/", "/v1/quotas"] + releases).contains { request.target.hasPrefix($0) }
         }
     }
 

@@ -13,6 +13,18 @@ struct Sender: Sendable {
     var defersLimits = false
 }
 
+/// What Consul's lock delays count towards the state's limits. Derived, so neither hashed nor stored.
+struct LockDelayTally: Sendable {
+    private(set) var nodes = 0
+    private(set) var bytes = 0
+
+    mutating func count(_ body: Body, by step: Int) {
+        guard ConsulSpace(of: body.bytes) == .delay else { return }
+        nodes += step
+        bytes += step * (body.bytes.count + Int(StateLimits.nodeBytes))
+    }
+}
+
 typealias ReserveLevels = (bytes: PoolLevel, nodes: PoolLevel)
 
 extension StateMachine {
@@ -56,7 +68,7 @@ extension StateMachine {
         let account = caller?.isAnonymous == false ? Account(token: token) : .common
         let before = reserveLevels
         sender.account = account
-        if before.nodes.used > 0 || stateBytes > settings[.stateBytesMax] { allowReserve(before) }
+        if tree.nodes.count > settings[.stateNodesMax] || stateBytes > settings[.stateBytesMax] { allowReserve(before) }
         let execution = body(&self)
         sender = Sender()
         settleReserve(
@@ -83,11 +95,14 @@ extension StateMachine {
 
     // MARK: The reserve
 
-    /// ZooKeeper's sessions are granted however full the state is, so they must not count against the others.
+    /// ZooKeeper's sessions and Consul's lock delays come however full the state is, so they must not count against the
+    /// others. No table bounds the delays, so only about as many are left out as a state full of locks can cause.
     @inline(__always) var reserveLevels: ReserveLevels {
         let (bytesMax, nodesMax) = (settings[.stateBytesMax], settings[.stateNodesMax])
-        let bytes = stateBytes.reduced(by: bytesMax + tree.leases.sessionsCount * StateLimits.leaseBytes)
-        let nodes = tree.nodes.count.reduced(by: nodesMax + 1)
+        let delayBytes = min(UInt64(tree.lockDelays.bytes), bytesMax + bytesMax / 2)
+        let delayNodes = min(UInt64(tree.lockDelays.nodes), nodesMax + nodesMax / 2)
+        let bytes = stateBytes.reduced(by: bytesMax + delayBytes + tree.leases.sessionsCount * StateLimits.leaseBytes)
+        let nodes = tree.nodes.count.reduced(by: nodesMax + delayNodes + 1)
         return (
             PoolLevel(pool: .reserveBytes, used: bytes, limit: Reserve.bytes(beyond: bytesMax)),
             PoolLevel(pool: .reserveNodes, used: nodes, limit: Reserve.nodes(beyond: nodesMax))

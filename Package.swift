@@ -36,10 +36,10 @@ let optimized = SwiftSetting.unsafeFlags(["-O"], .when(configuration: .debug))
 /// A failed `#expect` names its own line, and emitting a test module separately would expand every macro twice.
 let testFlags = SwiftSetting.unsafeFlags(["-Xfrontend", "-gnone", "-no-emit-module-separately-wmo"])
 
-/// Checks of exclusive access at run time are a fifth of a read. Checks of bounds and overflow stay. An overlapping
-/// access through a class no longer traps in a release, so debug builds and the fuzzers keep these checks to find it.
+/// Checks of exclusive access would double the instructions of a read. Checks of bounds and overflow stay. An overlapping
+/// access through a class does not trap in a release, so debug builds and the fuzzers keep these checks to find it.
 let noAccessChecks = SwiftSetting.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))
-/// A value ends at its last use, so the compiler moves it instead of copying it, which saves 2,300 instructions a write.
+/// A value ends at its last use, so the compiler moves it instead of copying it, which saves 4 % of a write.
 /// This removes no check. These modules own no descriptor that could close early; keep the owner of an `unowned`
 /// reference alive explicitly.
 let eagerMoves = SwiftSetting.unsafeFlags(["-Xfrontend", "-enable-lexical-lifetimes=false"])

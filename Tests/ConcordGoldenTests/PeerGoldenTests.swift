@@ -232,6 +232,12 @@ import Testing
         var queue = ByteQueue()
         PeerFrame.append(.message, to: &queue) { PeerMessage.membershipRequest.encode(into: &$0) }
         frames.append(("frame of a message", Array(queue.take(queue.count))))
+        var outbox = PeerOutbox(featureLevel: 6)
+        outbox.append(.removed(LogIndex(7)))
+        while case .piece(let piece) = outbox.next(turnBytes: 5) {
+            PeerFrame.append(.piece, to: &queue) { piece.encode(into: &$0) }
+        }
+        frames.append(("frames of a message in two pieces", Array(queue.take(queue.count))))
         #expect(golden.map(\.name) == frames.map(\.0))
         for (name, bytes) in frames {
             #expect(hexadecimal(bytes) == golden.first { $0.name == name }.map { hexadecimal($0.bytes) }, "\(name)")

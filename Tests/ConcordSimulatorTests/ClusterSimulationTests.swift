@@ -13,7 +13,9 @@ import Testing
         }
     }
 
-    @Test(arguments: [SeedKind.tree, .api, .tenants, .holders, .etcd, .consul, .mixed, .badWorld, .library])
+    @Test(arguments: [
+        SeedKind.tree, .api, .tenants, .holders, .etcd, .consul, .mixed, .badWorld, .library, .neighbours,
+    ])
     func `a run is clean, and repeats exactly`(kind: SeedKind) {
         for seed in kind.seeds.dropFirst().prefix(Sweep.size(20, short: 4)) {
             let runs = (0..<2).map { _ in ClusterSimulation(seed: seed) }

@@ -51,6 +51,7 @@ extension Replica {
             if mayHaveExpiries { proposeExpiries() }
         }
         if hasHealthMonitor { proposeHealthChanges() }
+        if !pacer.backlogs.isEmpty || pacer.isFull { followBacklogs() }
         writes.follow(raftStatus.term)
         if writes.hasUnsent { dispatchWrites() }
         if reads.needsBarrier { beginBarrier() }

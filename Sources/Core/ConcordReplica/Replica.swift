@@ -59,6 +59,7 @@ package struct Replica: Sendable {
 
     // Writes.
     var writes: WriteDispatcher
+    var pacer = WritePacer()
     /// Only the simulator lowers this limit.
     package var pendingWriteBytesMax = ReplicaLimits.waitingBytesMax
 
@@ -154,6 +155,7 @@ package struct Replica: Sendable {
         case .peerMessage(let sender, let message): receive(message, from: sender)
         case .peerLost(let peer): raft?.leaderConnectionLost(peer)
         case .peerSending(let peer): raft?.receivingMessage(from: peer)
+        case .peerBacklogs(let backlogs): pacer.backlogs = backlogs
         case .logDurable(let sequence): logDurable(sequence)
         case .logRead(let first, let entries): logRead(from: first, entries)
         case .logUnreadable(let first): logUnreadable(from: first)
@@ -272,7 +274,7 @@ package struct Replica: Sendable {
         return waitingCount < keepAlive.waitingMax
     }
 
-    /// Drops a request whose client has disconnected. Writes cannot be cancelled and continue.
+    /// Drops a request whose client has disconnected. A write continues, unless it still waits for a full link.
     private mutating func abandon(_ request: RequestID) {
         if polls.remove(request) == nil, !lockWaits.remove(request) { abandoned.insert(request) }
     }
@@ -283,6 +285,7 @@ package struct Replica: Sendable {
         abandoned = []
         _ = reads.remove { $0.keepAlive == nil && requests.contains($0.request) }
         transfers.abandon(requests)
+        writes.abandon(requests)
         _ = keepAlives.remove { requests.contains($0.request) }
         logBackup?.reads.removeAll { requests.contains($0.request) }
     }

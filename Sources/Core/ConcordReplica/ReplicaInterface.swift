@@ -165,6 +165,8 @@ package enum ReplicaInput: Sendable {
     case peerLost(MemberID)
     /// Bytes have arrived from the peer that complete no message yet.
     case peerSending(MemberID)
+    /// All lanes that now wait for their links. It follows each change, before the next turn ends.
+    case peerBacklogs([PeerBacklog])
     /// Every log write up to this one is durable.
     case logDurable(WriteSequence)
     /// The answer to one of `ReplicaEffects.logReads`.

@@ -12,6 +12,20 @@ package enum ReplicaLimits {
     package static let writesSpanMax = 65_536
     /// A command batch is closed at this size, so that its disk write and message do not delay heartbeats for long.
     package static let batchBytes = 1 << 20
+    /// A request up to this size passes larger ones. It covers locks, leases, registrations and most keys.
+    package static let smallRequestBytesMax = 4096
+    /// The size of the writes that one turn proposes or forwards, unless a single one is larger. The least takes 44 ms at
+    /// 3 Mbit/s.
+    static let roundBytes = (16 << 10)...batchBytes
+    /// The size before anything is known of the links.
+    static let firstRoundBytes = 64 << 10
+    /// A link that stays full for this long is narrow, and rounds start again at their least size.
+    static let roundMilliseconds: UInt64 = 50
+    /// The longest that a round waits for followers that no quorum needs.
+    static let laggardMillisecondsMax: UInt64 = 500
+    /// What one caller's keep-alives may have on the way to the leader, counted by their answers: about 1,000 single
+    /// ones, or 0.35 s at 3 Mbit/s.
+    static let keepAliveBytesPerCaller = 128 << 10
     /// Commands applied per turn. A turn's budget is about 2 ms, and a command takes about 1 µs.
     package static let appliedCommandsPerTurn = 1000
     /// Entry bytes applied per turn, which keeps large commands within a similar time budget. A leader sends no

@@ -1,6 +1,8 @@
+import ConcordReplica
+
 /// Counts the requests that the replica is working on, and queues those that must wait their turn (decision 36).
 struct Admission {
-    struct Queued {
+    struct Queued: Sendable {
         let ticket: Ticket
         let since: UInt64
         let deadline: UInt64
@@ -15,7 +17,10 @@ struct Admission {
     private var window: (count: Int, since: UInt64)?
     /// The number of admitted requests that were answered in this turn.
     private var answeredCount = 0
-    private var queue: ArraySlice<Queued> = []
+    private var queue = FairQueue<Queued>()
+    /// The token of each request that was admitted beyond the capacity, and how many places each token has taken.
+    private var spareTokens: [Ticket: [UInt8]] = [:]
+    private var spareCounts: [[UInt8]: Int] = [:]
     /// When there was last no backlog, when the queue was last served, and when the event loop had last read all its sockets.
     private var emptyAt: UInt64 = 0
     private var servedAt: UInt64 = 0
@@ -25,8 +30,40 @@ struct Admission {
 
     var queuedCount: Int { queue.count }
 
-    func hasCapacity(_ limits: OverloadLimits) -> Bool {
-        admitted.count < window?.count ?? limits.admittedRequestsMax && admitted.bytes < limits.admittedBytesMax
+    private func placesCount(_ limits: OverloadLimits) -> Int { window?.count ?? limits.admittedRequestsMax }
+
+    private func hasPlace(_ limits: OverloadLimits) -> Bool { admitted.count - spareTokens.count < placesCount(limits) }
+
+    private func hasCapacity(_ limits: OverloadLimits) -> Bool {
+        hasPlace(limits) && admitted.bytes < limits.admittedBytesMax
+    }
+
+    /// Whether `next` has a request.
+    func canServe(_ limits: OverloadLimits) -> Bool {
+        !queue.isEmpty && (queue.hasSmall ? hasPlace(limits) : hasCapacity(limits))
+    }
+
+    /// Gives a request one of its token's spare places. Others may hold the capacity for longer than a request can
+    /// queue, because their writes wait for a narrow link. A token has one such place for a large request.
+    /// - Returns: false if the request must queue.
+    mutating func takeSparePlace(for ticket: Ticket, _ cost: RequestCost, of token: [UInt8], _ limits: OverloadLimits)
+        -> Bool
+    {
+        let isSmall = cost.bytes <= ReplicaLimits.smallRequestBytesMax
+        let share = isSmall ? placesCount(limits) / OverloadLimits.placesPerSparePlace : 1
+        guard !isInputLagging, !hasCapacity(limits), spareCounts[token, default: 0] < share,
+            spareTokens.count < placesCount(limits) / 2, isSmall || admitted.bytes < 2 * limits.admittedBytesMax
+        else { return false }
+        spareTokens[ticket] = token
+        spareCounts[token, default: 0] += 1
+        return true
+    }
+
+    mutating func release(_ cost: RequestCost, of ticket: Ticket) {
+        release(cost)
+        guard !spareTokens.isEmpty, let token = spareTokens.removeValue(forKey: ticket) else { return }
+        spareCounts[token, default: 0] -= 1
+        if spareCounts[token] == 0 { spareCounts[token] = nil }
     }
 
     func admitsAtOnce(_ limits: OverloadLimits) -> Bool { queue.isEmpty && !isInputLagging && hasCapacity(limits) }
@@ -42,16 +79,16 @@ struct Admission {
         answeredCount += cost.count
     }
 
-    mutating func enqueue(_ ticket: Ticket, timeoutMilliseconds: UInt64, now: UInt64) {
+    mutating func enqueue(_ ticket: Ticket, bytes: Int, of token: [UInt8], timeoutMilliseconds: UInt64, now: UInt64) {
         if queue.isEmpty, !wasBacklogged { emptyAt = now }
         // At least half of the timeout is left for the work, or a write would end with an unknown outcome.
         let patience = min(OverloadLimits.queueMilliseconds, timeoutMilliseconds / 2)
-        queue.append(Queued(ticket: ticket, since: now, deadline: now + patience))
+        queue.append(Queued(ticket: ticket, since: now, deadline: now + patience), bytes: bytes, caller: token)
     }
 
     /// Adapts the number of admitted requests to the duration of the turn that has just ended.
     mutating func adapt(turnMilliseconds: UInt64, _ limits: OverloadLimits, now: UInt64) {
-        let load = min(admitted.count + answeredCount, window?.count ?? limits.admittedRequestsMax)
+        let load = min(admitted.count + answeredCount, placesCount(limits))
         answeredCount = 0
         if turnMilliseconds >= OverloadLimits.slowTurnMilliseconds, load >= OverloadLimits.admittedRequestsMin {
             window = (max(OverloadLimits.admittedRequestsMin, load / 2), now)
@@ -78,18 +115,17 @@ struct Admission {
         return true
     }
 
-    /// Removes the oldest request if there is capacity for it.
-    mutating func next(_ limits: OverloadLimits) -> Queued? { hasCapacity(limits) ? queue.popFirst() : nil }
+    /// Removes the request whose turn it is, if there is capacity for it. Only their number limits small ones.
+    mutating func next(_ limits: OverloadLimits) -> Queued? {
+        hasPlace(limits) ? queue.popFirst(large: hasCapacity(limits))?.element : nil
+    }
 
     mutating func endServing(isInputDrained: Bool, hasRunnable: Bool) {
-        guard queue.isEmpty else { return }
-        queue = []
-        if isInputDrained, !hasRunnable { wasBacklogged = false }
+        if queue.isEmpty, isInputDrained, !hasRunnable { wasBacklogged = false }
     }
 
     /// Removes the requests that have waited too long, and forgets those that are gone.
     mutating func removeOverdue(of tickets: TicketTable, now: UInt64) -> [Ticket] {
-        defer { queue = queue.filter { now <= $0.deadline && tickets.contains($0.ticket) }[...] }
-        return queue.filter { now > $0.deadline }.map(\.ticket)
+        queue.remove { now > $0.deadline || !tickets.contains($0.ticket) }.map(\.ticket)
     }
 }

@@ -34,14 +34,26 @@ extension Gateway {
         let ticket = tickets.issue(to: frontEnd, cost: cost)
         let request = ReplicaRequest(
             id: ticket.id, timeoutMilliseconds: timeoutMilliseconds, body: body, principal: principal)
-        if cost != nil, !admission.admitsAtOnce(limits) {
-            tickets.enqueue(request, ticket)
-            admission.enqueue(ticket, timeoutMilliseconds: timeoutMilliseconds, now: now)
+        if let cost, !admission.admitsAtOnce(limits) {
+            submitBeyondCapacity(request, ticket, cost)
         } else {
             if let cost { admission.admit(cost) }
             requests.append(request)
         }
         return ticket
+    }
+
+    @inline(never) private func submitBeyondCapacity(
+        _ request: consuming ReplicaRequest, _ ticket: Ticket, _ cost: RequestCost
+    ) {
+        let token = token(of: request.principal, asEtcd: true)?.id
+        if let token, admission.takeSparePlace(for: ticket, cost, of: token, limits) {
+            admission.admit(cost)
+            return requests.append(request)
+        }
+        admission.enqueue(
+            ticket, bytes: cost.bytes, of: token ?? [], timeoutMilliseconds: request.timeoutMilliseconds, now: now)
+        tickets.enqueue(request, ticket)
     }
 
     /// Keep-alives and an operator's requests go first. Requests that wait for something else would hold capacity
@@ -59,7 +71,7 @@ extension Gateway {
     /// Forgets a request whose client has gone. A write that has reached the replica may still take effect.
     package func abandon(_ ticket: Ticket) {
         guard let entry = tickets.remove(ticket), entry.queued == nil else { return }
-        if let cost = entry.cost { admission.release(cost) }
+        if let cost = entry.cost { admission.release(cost, of: ticket) }
         abandoned.append(ticket.id)
     }
 
@@ -68,7 +80,7 @@ extension Gateway {
     /// Ignores the reply to a request that was abandoned, or that did not come from here.
     package func deliver(_ reply: ReplicaReply) {
         guard let entry = tickets.remove(Ticket(id: reply.id)) else { return }
-        if let cost = entry.cost { admission.release(cost) }
+        if let cost = entry.cost { admission.release(cost, of: entry.ticket) }
         if let frontEnd = entry.owner {
             frontEnd.deliver(reply, for: entry.ticket, queuedMilliseconds: entry.queuedMilliseconds)
         } else if let number = barriers.inFlight.removeValue(forKey: entry.ticket), case .answer = reply.result {
@@ -78,7 +90,7 @@ extension Gateway {
 
     // MARK: The queue
 
-    /// Admits queued requests in order of arrival.
+    /// Admits queued requests while there is capacity.
     /// - Parameter hasRunnable: whether any channel has input left over.
     package func serveQueue(isInputDrained: Bool = true, hasRunnable: Bool = false) {
         guard admission.beginServing(isInputDrained: isInputDrained, hasRunnable: hasRunnable, now: now) else { return }

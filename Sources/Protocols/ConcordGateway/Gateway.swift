@@ -86,7 +86,7 @@ package final class Gateway {
 
     package var nextDeadline: UInt64 {
         if !requests.isEmpty || !abandoned.isEmpty || barriers.isWanted { return 0 }
-        if admission.queuedCount > 0, admission.hasCapacity(limits) { return 0 }
+        if admission.canServe(limits) { return 0 }
         var deadline = needsScan ? nextScan : .max
         guard !areFrontEndsIdle else { return deadline }
         for frontEnd in frontEnds { deadline = min(deadline, frontEnd.nextDeadline) }

@@ -5,7 +5,7 @@ package struct OverloadLimits: Sendable {
     /// The requests that the replica works on at once. This fills its batches, and leaves space in its tables for
     /// keep-alives.
     package var admittedRequestsMax = 1024
-    /// The size of those requests. It bounds the entries that can precede a heartbeat on a peer connection.
+    /// The size of those requests. Small ones are admitted beyond it.
     package var admittedBytesMax = 8 << 20
     /// The total size of unanswered requests, including unfinished and pipelined ones.
     package var requestBytesMax = 128 << 20
@@ -42,6 +42,8 @@ package struct OverloadLimits: Sendable {
     /// turn, which on a slow machine could outlast an election timeout.
     package static let slowTurnMilliseconds: UInt64 = 50
     package static let admittedRequestsMin = 32
+    /// Each token has one spare place for every so many that all share.
+    static let placesPerSparePlace = 16
     /// After each such interval without a slow turn, that number grows by an eighth.
     package static let recoveryMilliseconds: UInt64 = 250
     /// What each connection may buffer whatever the others hold, so that large requests cannot lock out small ones.

@@ -131,8 +131,9 @@ extension ZooKeeperFrontEnd {
             for start in stride(from: 0, to: group.count, by: ReplicaLimits.leasesPerKeepAliveMax) {
                 let batch = Array(group[start...].prefix(ReplicaLimits.leasesPerKeepAliveMax))
                 let keepAlive = KeepAlive(leases: batch.compactMap(\.attachment?.session), renews: true)
+                let timeout = batch.reduce(0) { max($0, $1.timeoutMilliseconds) }
                 let ticket = gateway.submit(
-                    .keepAlive(keepAlive), as: principal, timeoutMilliseconds: ZooKeeperLimits.leaderMilliseconds,
+                    .keepAlive(keepAlive), as: principal, timeoutMilliseconds: timeout,
                     cost: nil, for: self)
                 submissions.insert(.renewal(batch, requestedAt: now), at: ticket.slot)
             }

@@ -53,6 +53,4 @@ package enum ZooKeeperLimits {
     static let auditedPathBytesMax = 4096
     /// How often timeouts and sessions are checked, and refused writes are tried again.
     static let sweepMilliseconds: UInt64 = 100
-    /// The timeout of a renewal, after which it is requested again.
-    static let leaderMilliseconds: UInt64 = 2000
 }

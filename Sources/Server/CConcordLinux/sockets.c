@@ -155,8 +155,8 @@ int concord_tune_keepalive(int descriptor, int idle_seconds, int interval_second
     return 0;
 }
 
-int concord_set_send_buffer(int descriptor, int bytes) {
-    return answer(setsockopt(descriptor, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof bytes));
+int concord_limit_unsent(int descriptor, int bytes) {
+    return answer(setsockopt(descriptor, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes));
 }
 
 int64_t concord_send(int descriptor, const void *bytes, size_t count) {

@@ -104,6 +104,11 @@ package struct StreamSocket: ~Copyable, Sendable {
             "set the keep-alive of a connection")
     }
 
+    /// Makes `send` block once about this many bytes wait in the kernel. Those that are on their way do not count.
+    package func limitUnsentBytes(to count: Int) throws(SystemError) {
+        _ = try checked(concord_limit_unsent(descriptor.number, Int32(clamping: count)), "limit the unsent bytes")
+    }
+
     /// Reads available bytes into `scratch` and appends them to `queue`.
     /// - Parameter limit: at least 1. It does not apply with TLS.
     package func receive(

@@ -15,19 +15,22 @@ final class PeerPair {
     private var ready: [ReadyDescriptor] = []
 
     /// Each list holds the current secret, and optionally the previous one.
-    init(dialerSecrets: [String] = ["new"], acceptorSecrets: [String] = ["new"]) throws {
+    init(dialerSecrets: [String] = ["new"], acceptorSecrets: [String] = ["new"], levels: [UInt16] = [1, 1]) throws {
         let address = try SocketAddress.resolve(HostAndPort(host: "127.0.0.1", port: 0))[0]
         dialerPoller = try Poller()
         acceptorPoller = try Poller()
-        dialer = try PeerPair.network(1, dialerSecrets, dialerPoller)
-        acceptor = try PeerPair.network(2, acceptorSecrets, acceptorPoller)
+        dialer = try PeerPair.network(1, dialerSecrets, dialerPoller, level: levels[0])
+        acceptor = try PeerPair.network(2, acceptorSecrets, acceptorPoller, level: levels[1])
         listener = try ListeningSocket(address, name: "loopback")
         dialer.setTargets(["127.0.0.1:\(try listener.localPort())"], now: 0)
     }
 
-    private static func network(_ id: UInt128, _ secrets: [String], _ poller: Poller) throws -> PeerNetwork {
+    private static func network(_ id: UInt128, _ secrets: [String], _ poller: Poller, level: UInt16) throws
+        -> PeerNetwork
+    {
         let identity = PeerIdentity(
-            id: MemberID(id), name: "m\(id)", boot: 1, peerAddress: "m\(id):1", clientURL: "http://m", featureLevel: 1,
+            id: MemberID(id), name: "m\(id)", boot: 1, peerAddress: "m\(id):1", clientURL: "http://m",
+            featureLevel: level,
             build: "test", clusterID: nil)
         let keys = secrets.map { Array($0.utf8) }
         let credentials = PeerCredentials(

@@ -52,6 +52,9 @@ package struct EncodedCommand: Equatable, Sendable {
     /// The wall time in the envelope, which follows the version, the feature level and the fields.
     @inline(__always) package var wallMilliseconds: UInt64 { ByteReader(bytes).integer(at: 5) }
 
+    /// Bytes that are equal for the commands of one caller.
+    package var caller: [UInt8] { Array(bytes[..<Command.originOffset(in: bytes)].dropFirst(13)) }
+
     package var decoded: Command {
         var reader = ByteReader(bytes)
         guard let command = try? Command(decoding: &reader) else {

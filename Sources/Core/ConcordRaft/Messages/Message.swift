@@ -80,6 +80,10 @@ package struct Message: Equatable, Sendable {
             self.clusterClock = clusterClock
             self.entries = entries
         }
+
+        /// Whether this only commits entries that the follower has acknowledged, so that it may overtake other appends.
+        /// No round has the number 0.
+        package var isCommitNotice: Bool { round == 0 && entries.isEmpty }
     }
 
     package struct AppendResponse: Equatable, Sendable {

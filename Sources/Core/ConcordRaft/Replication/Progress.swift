@@ -25,6 +25,8 @@ struct Progress: Sendable {
     private(set) var next: LogIndex
     /// The commit index that the follower will reach from the messages sent so far.
     private(set) var sentCommit = LogIndex.zero
+    /// The commit index in the latest notice that has overtaken those messages.
+    var noticedCommit = LogIndex.zero
     private(set) var isProbeInFlight = false
     /// Whether the follower lacks entries that were compacted. The leader keeps sending an empty probe every heartbeat
     /// to detect when a snapshot has been installed.

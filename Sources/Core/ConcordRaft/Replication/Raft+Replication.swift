@@ -140,6 +140,28 @@ extension Raft {
         send(.append(request), to: id)
     }
 
+    /// Tells a follower whose link is full which of its entries are committed. It would otherwise learn that only after
+    /// the next large entry, and its clients would wait as long.
+    package mutating func sendCommitNotice(to member: MemberID) {
+        guard let position = leaderState.position(of: member) else { return }
+        let peer = leaderState.peers[position]
+        let index = min(commitIndex, peer.match)
+        guard peer.mode == .replicating, index > peer.noticedCommit, let term = log.term(at: index) else { return }
+        leaderState.peers[position].noticedCommit = index
+        let notice = Message.AppendRequest(
+            previousIndex: index, previousTerm: term, commit: index, round: 0,
+            clusterClock: leaderState.clusterClock(now: now), entries: [])
+        send(.append(notice), to: member)
+    }
+
+    /// Whether new entries could commit without these followers.
+    package func replicatesToQuorum(without absent: [MemberID]) -> Bool {
+        log.configuration.hasQuorum { member in
+            guard let position = leaderState.position(of: member) else { return member == id }
+            return leaderState.peers[position].mode == .replicating && !absent.contains(member)
+        }
+    }
+
     private mutating func sendHeartbeat(_ position: Int) {
         let heartbeat = Message.Heartbeat(
             round: leaderState.round, clusterClock: leaderState.clusterClock(now: now))

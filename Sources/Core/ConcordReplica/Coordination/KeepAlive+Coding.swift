@@ -31,6 +31,7 @@ extension KeepAlive {
 
 extension LeaseRenewal {
     private static let encodedBytesMin = 17
+    static let encodedBytesMax = 33
 
     static func encode(_ renewals: [LeaseRenewal], id: UInt64, into writer: inout ByteWriter) {
         writer.write(id)

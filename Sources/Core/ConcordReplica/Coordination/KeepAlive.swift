@@ -43,6 +43,9 @@ package struct KeepAlive: Equatable, Sendable {
         self.renews = renews
     }
 
+    /// Roughly what its answer takes on a link.
+    fileprivate var answerBytes: Int { 100 + leases.count * LeaseRenewal.encodedBytesMax }
+
     /// The number of waiting requests at which this one is refused.
     var waitingMax: Int { ReplicaLimits.waitingRequestsMax + (renews ? ReplicaLimits.renewalsRoom : 0) }
 }
@@ -88,13 +91,30 @@ struct KeepAliveTable: Sendable {
     }
 
     /// Returns the unsent keep-alives in arrival order and marks them as sent.
-    mutating func takeUnsent(now: UInt64) -> [(id: UInt64, keepAlive: KeepAlive)] {
+    /// - Parameter crossesLink: whether the leader is another member. A caller then has only so many on the way at once.
+    mutating func takeUnsent(now: UInt64, crossesLink: Bool) -> [(id: UInt64, keepAlive: KeepAlive)] {
         let gathers = now < gathersUntil
         guard pending.values.contains(where: { $0.askedAt == nil && !(gathers && $0.isPatient) }) else { return [] }
         gathersUntil = now + ReplicaLimits.gatheringMilliseconds
-        let unasked = pending.filter { $0.value.askedAt == nil }.sorted { $0.key < $1.key }
+        var unasked = pending.compactMap { $1.askedAt == nil ? (id: $0, keepAlive: $1.keepAlive) : nil }
+        unasked.sort { $0.id < $1.id }
+        if crossesLink { unasked = withinShares(unasked) }
         for (id, _) in unasked { pending[id]?.askedAt = now }
-        return unasked.map { ($0.key, $0.value.keepAlive) }
+        return unasked
+    }
+
+    private func withinShares(_ unasked: [(id: UInt64, keepAlive: KeepAlive)]) -> [(id: UInt64, keepAlive: KeepAlive)] {
+        let limit = ReplicaLimits.keepAliveBytesPerCaller
+        guard pending.values.reduce(0, { $0 + $1.keepAlive.answerBytes }) > limit else { return unasked }
+        var underWay: [Principal: Int] = [:]
+        for entry in pending.values where entry.askedAt != nil {
+            underWay[entry.keepAlive.principal, default: 0] += entry.keepAlive.answerBytes
+        }
+        return unasked.filter { _, keepAlive in
+            guard underWay[keepAlive.principal, default: 0] < limit else { return false }
+            underWay[keepAlive.principal, default: 0] += keepAlive.answerBytes
+            return true
+        }
     }
 
     /// Schedules a resend of the keep-alives sent at or before `time`.

@@ -12,7 +12,7 @@ extension Replica {
     /// Sends pending keep-alives to the leader.
     mutating func dispatchKeepAlives() {
         guard let leader = raftStatus.leader, keepAlives.count > 0 else { return }
-        for (id, keepAlive) in keepAlives.takeUnsent(now: now) {
+        for (id, keepAlive) in keepAlives.takeUnsent(now: now, crossesLink: leader != record.id) {
             if leader == record.id {
                 enqueueKeepAlive(id: id, keepAlive, from: nil)
             } else {
@@ -21,7 +21,8 @@ extension Replica {
         }
     }
 
-    /// Queues a keep-alive on the leader, to be answered after the next read barrier.
+    /// Queues a keep-alive on the leader, to be answered after the next read barrier. Its member repeats it every
+    /// second while the caller waits, and each repetition extends its deadline here.
     mutating func enqueueKeepAlive(id: UInt64, _ keepAlive: KeepAlive, from member: MemberID?) {
         guard raftStatus.role == .leader, reads.count < keepAlive.waitingMax else { return }
         reads.append(

@@ -35,6 +35,16 @@ struct PendingRead {
 
     var keepAlive: KeepAlive? { if case .keepAlive(_, let keepAlive, _) = question { keepAlive } else { nil } }
 
+    /// Is equal for a keep-alive and its repetitions.
+    fileprivate struct KeepAliveName: Hashable {
+        let id: UInt64
+        let member: MemberID?
+    }
+
+    fileprivate var keepAliveName: KeepAliveName? {
+        if case .keepAlive(let id, _, let member) = question { KeepAliveName(id: id, member: member) } else { nil }
+    }
+
     fileprivate var mayPassEntries: Bool { !isAffected && keepAlive?.renews == true }
 }
 
@@ -182,6 +192,37 @@ struct ReadTable {
         for group in awaitingBarrier { add(group.reads) }
         for group in awaitingApply { add(group.reads) }
         return leases
+    }
+
+    /// Gives each keep-alive the deadline of its latest repetition, and drops the repetitions, so that it keeps its place
+    /// however long its barrier takes. That is necessary only once one is due by `time`.
+    mutating func mergeRepeatedKeepAlives(dueBy time: UInt64) {
+        var deadlines: [PendingRead.KeepAliveName: UInt64] = [:]
+        forEachWaitingList { reads in
+            for read in reads where read.deadline <= time { if let name = read.keepAliveName { deadlines[name] = 0 } }
+        }
+        guard !deadlines.isEmpty else { return }
+        forEachWaitingList { reads in
+            for read in reads {
+                guard let name = read.keepAliveName, let known = deadlines[name] else { continue }
+                deadlines[name] = max(known, read.deadline)
+            }
+        }
+        // The first copy takes the deadline. The others become overdue.
+        forEachWaitingList { reads in
+            for position in reads.indices {
+                guard let name = reads[position].keepAliveName, let latest = deadlines[name] else { continue }
+                reads[position].deadline = latest
+                deadlines[name] = 0
+            }
+        }
+    }
+
+    /// Visits the reads that are nearest to their answers first.
+    private mutating func forEachWaitingList(_ body: (inout [PendingRead]) -> Void) {
+        for position in awaitingApply.indices { body(&awaitingApply[position].reads) }
+        for position in awaitingBarrier.indices { body(&awaitingBarrier[position].reads) }
+        body(&newReads)
     }
 
     /// Requeues reads that cannot be answered until another entry is applied.

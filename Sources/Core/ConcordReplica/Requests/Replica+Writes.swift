@@ -49,22 +49,19 @@ extension Replica {
             propose()
         } else {
             refuseForwarded()
-            for sequence in takeSequencesToSend() {
+            for sequence in takeWritesToSend().own {
                 guard let command = writes[sequence]?.command else { continue }
                 send(.forward(command), to: leader)
             }
         }
     }
 
-    private mutating func takeSequencesToSend() -> [UInt64] {
-        writes.takeSequencesToSend(member: record.id, boot: record.boot, now: now)
-    }
-
     private mutating func propose() {
-        var batch = CommandBatch(expecting: min(writes.unsentBytes, ReplicaLimits.batchBytes))
+        let newBytes = writes.unsentBytes
         var origins: [Origin] = []
         let isFull = space.mayHaveFullDisk && lacksDiskSpaceQuorum
-        let (forwarded, own) = (writes.takeForwarded(), takeSequencesToSend())
+        let (forwarded, own) = takeWritesToSend()
+        var batch = CommandBatch(expecting: writes.holdsBack ? 0 : min(newBytes, ReplicaLimits.batchBytes))
         origins.reserveCapacity(forwarded.count + own.count)
         for command in forwarded { add(command, to: &batch, &origins, isDiskFull: isFull) }
         for sequence in own {
@@ -166,6 +163,7 @@ extension Replica {
         endLockWaits(dueBy: now)
         endPolls()
         endOverdueLogBackups()
+        reads.mergeRepeatedKeepAlives(dueBy: now)
         for read in reads.remove(where: { $0.deadline <= now }) { fail(read, timeoutFailure) }
         for request in keepAlives.remove(where: { $0.deadline <= now }) { reply(request, .failed(timeoutFailure)) }
         for read in positionReads.remove(where: { [now] in $1.deadline <= now }) { fail(read, timeoutFailure) }
@@ -227,4 +225,8 @@ extension EncodedCommand {
     /// The approximate memory the command uses while queued.
     var waitingBytes: Int { bytes.count + 64 }
     var batchedBytes: Int { bytes.count + 4 }
+    var isLarge: Bool { bytes.count > ReplicaLimits.smallRequestBytesMax }
+
+    /// Returns the limit of a queue's size for this command. Large ones leave some room for small ones.
+    func room(within bytesMax: Int) -> Int { isLarge ? bytesMax - bytesMax / 128 : bytesMax }
 }

@@ -4,10 +4,19 @@ import ConcordRaft
 /// Decides when each write is sent to the leader, and holds the writes that followers have forwarded to this member.
 ///
 /// Invariants:
-/// - An unsent write is at or after `nextToSend`, or else `retryAt` is set, so no write is forgotten.
+/// - An unsent write is in `held`, or at or after `nextToSend`, or else `retryAt` is set, so no write is forgotten.
 /// - A write with no unsettled send is in no log, so only such a write may fail as having had no effect.
-/// - `forwardedBytes` is the total size of `forwarded`.
+/// - `forwardedBytes` is the total size of the followers' writes in `forwarded` and `held`.
 struct WriteDispatcher: Sendable {
+    /// The followers' writes, and the sequences of this member's.
+    typealias Taken = (forwarded: [EncodedCommand], own: [UInt64])
+
+    private enum Held: Sendable {
+        /// The write may have been answered since.
+        case own(UInt64)
+        case forwarded(EncodedCommand)
+    }
+
     private var table: WriteTable
     /// The first sequence not yet sent to the leader of `term`.
     private var nextToSend: UInt64
@@ -15,8 +24,14 @@ struct WriteDispatcher: Sendable {
     private var retryAt: UInt64?
     private var forwarded: [EncodedCommand] = []
     private var forwardedBytes = 0
+    /// The writes that did not fit into an earlier turn's allowance.
+    private var held = FairQueue<Held>()
+    /// The latest origin of each follower while writes are held, which tells what it no longer waits for.
+    private var latestOrigins: [UInt128: Origin] = [:]
     /// The size in a batch of the writes that were appended since writes were last sent.
     private var newBytes = 0
+    /// Whether earlier writes may be due too.
+    private var isRewound = false
 
     init(firstSequence: UInt64) {
         table = WriteTable(first: firstSequence)
@@ -33,7 +48,8 @@ struct WriteDispatcher: Sendable {
     var nextDeadline: UInt64 { retryAt ?? .max }
 
     /// Whether a write of this member may be due to be sent, or a follower's waits.
-    var hasUnsent: Bool { nextToSend < table.end || !forwarded.isEmpty }
+    var hasUnsent: Bool { nextToSend < table.end || !forwarded.isEmpty || holdsBack }
+    var holdsBack: Bool { !held.isEmpty }
     /// The size of the new and the forwarded writes, which the next proposal will probably have.
     var unsentBytes: Int { forwarded.reduce(newBytes) { $0 + $1.batchedBytes } }
 
@@ -41,7 +57,9 @@ struct WriteDispatcher: Sendable {
 
     /// - Returns: false if there is no room for the write.
     mutating func append(_ write: consuming PendingWrite, bytesMax: Int) -> Bool {
-        guard table.bytes + write.command.waitingBytes <= bytesMax, table.span < ReplicaLimits.writesSpanMax else {
+        guard table.bytes + write.command.waitingBytes <= write.command.room(within: bytesMax),
+            table.span < ReplicaLimits.writesSpanMax
+        else {
             return false
         }
         newBytes += write.command.batchedBytes
@@ -58,27 +76,40 @@ struct WriteDispatcher: Sendable {
         for sequence in sequences where table[sequence]?.deadline ?? 0 <= time {
             if let write = table.remove(sequence) { removed.append(write) }
         }
+        if holdsBack { dropObsolete() }
         return removed
     }
 
-    /// Returns the sequences of the writes due to be sent, marking each as sent and updating its origin.
-    mutating func takeSequencesToSend(member: MemberID, boot: UInt64, now: UInt64) -> [UInt64] {
-        var taken: [UInt64] = []
-        let (done, candidates) = (table.done, max(nextToSend, table.first)..<table.end)
-        taken.reserveCapacity(candidates.count)
-        for sequence in candidates {
-            guard let notBefore = table.notBefore(ofUnsent: sequence) else { continue }
-            guard notBefore <= now else {
-                retry(at: notBefore)
-                continue
-            }
+    /// Returns the writes to send now, and holds the others. This member's are marked as sent, and get their origins.
+    mutating func take(_ allowance: WritePacer.Allowance, member: MemberID, boot: UInt64, now: UInt64) -> Taken {
+        let taken: Taken
+        let dueBytesMax = forwardedBytes + (isRewound ? table.bytes : newBytes)
+        if !holdsBack, allowance.small, allowance.large, dueBytesMax <= allowance.bytes {
+            taken = (takeForwarded(), takeDueSequences(now: now))
+        } else {
+            hold(takeDueSequences(now: now))
+            taken = release(allowance)
+        }
+        let done = table.done
+        for sequence in taken.own {
             let origin = Origin(member: member.rawValue, boot: boot, sequence: sequence, done: done)
             table.markSent(sequence, origin, now: now)
-            taken.append(sequence)
+        }
+        return taken
+    }
+
+    private mutating func takeDueSequences(now: UInt64) -> [UInt64] {
+        var due: [UInt64] = []
+        let candidates = max(nextToSend, table.first)..<table.end
+        due.reserveCapacity(candidates.count)
+        for sequence in candidates {
+            guard let notBefore = table.notBefore(ofUnsent: sequence) else { continue }
+            if notBefore <= now { due.append(sequence) } else { retry(at: notBefore) }
         }
         newBytes = 0
+        isRewound = false
         nextToSend = table.end
-        return taken
+        return due
     }
 
     /// Handles the definite rejection of one send of a write.
@@ -98,6 +129,63 @@ struct WriteDispatcher: Sendable {
         return nil
     }
 
+    // MARK: Full links
+
+    /// Forgets the writes of clients that have gone, if they are in no log and would only burden a full link.
+    mutating func abandon(_ requests: Set<RequestID>) {
+        guard holdsBack else { return }
+        for sequence in sequences {
+            guard let write = table[sequence], write.isHeld, write.unsettledSends == 0 else { continue }
+            if requests.contains(write.request) { _ = table.remove(sequence) }
+        }
+    }
+
+    @inline(never) private mutating func hold(_ own: [UInt64]) {
+        if !holdsBack { latestOrigins = [:] }
+        for command in exchange(&forwarded, with: []) {
+            held.append(.forwarded(command), bytes: command.bytes.count, caller: command.caller)
+            if let origin = command.origin { latestOrigins[origin.member] = origin }
+        }
+        for sequence in own {
+            guard let command = table[sequence]?.command else { continue }
+            table[sequence]?.isHeld = true
+            held.append(.own(sequence), bytes: command.bytes.count, caller: command.caller)
+        }
+    }
+
+    @inline(never) private mutating func release(_ allowance: WritePacer.Allowance) -> Taken {
+        var taken: Taken = ([], [])
+        var takenBytes = 0
+        while let (write, bytes) = held.popFirst(
+            small: allowance.small, large: allowance.large,
+            atMost: takenBytes == 0 ? .max : allowance.bytes - takenBytes)
+        {
+            switch write {
+            case .own(let sequence):
+                guard table[sequence] != nil else { continue }
+                taken.own.append(sequence)
+            case .forwarded(let command):
+                forwardedBytes -= command.waitingBytes
+                taken.forwarded.append(command)
+            }
+            takenBytes += bytes
+        }
+        return taken
+    }
+
+    /// Drops the held writes that their members have answered, if only with a timeout.
+    private mutating func dropObsolete() {
+        let dropped = held.remove { [table, latestOrigins] write in
+            switch write {
+            case .own(let sequence): return table[sequence] == nil
+            case .forwarded(let command):
+                guard let origin = command.origin, let latest = latestOrigins[origin.member] else { return false }
+                return latest.boot == origin.boot && origin.sequence <= latest.done
+            }
+        }
+        for case .forwarded(let command) in dropped { forwardedBytes -= command.waitingBytes }
+    }
+
     // MARK: Sending again
 
     /// Asks for a turn at `time` that looks at all unsent writes.
@@ -106,7 +194,7 @@ struct WriteDispatcher: Sendable {
     mutating func tick(now: UInt64) {
         guard let at = retryAt, at <= now else { return }
         retryAt = nil
-        nextToSend = table.first
+        rewind()
     }
 
     /// Marks all writes for resending if the term has changed.
@@ -122,7 +210,7 @@ struct WriteDispatcher: Sendable {
 
     /// Refused writes keep their delays, because a new connection does not change the leader's mind.
     mutating func resendAll() {
-        nextToSend = table.first
+        rewind()
         for sequence in sequences { table[sequence]?.sentAt = nil }
     }
 
@@ -133,8 +221,13 @@ struct WriteDispatcher: Sendable {
         for sequence in sequences {
             guard let sentAt = table[sequence]?.sentAt, sentAt + patience <= now else { continue }
             table[sequence]?.sentAt = nil
-            nextToSend = table.first
+            rewind()
         }
+    }
+
+    private mutating func rewind() {
+        nextToSend = table.first
+        isRewound = true
     }
 
     // MARK: Followers' writes
@@ -142,8 +235,8 @@ struct WriteDispatcher: Sendable {
     /// Holds a forwarded write until the next proposal.
     /// - Returns: the reason if there is no room for it.
     mutating func append(forwarded command: EncodedCommand) -> AppendRefusal? {
-        guard forwarded.count < ReplicaLimits.waitingRequestsMax else { return .overloaded }
-        guard forwarded.isEmpty || forwardedBytes + command.waitingBytes <= ReplicaLimits.waitingBytesMax else {
+        guard forwarded.count + held.count < ReplicaLimits.waitingRequestsMax else { return .overloaded }
+        guard forwardedBytes + command.waitingBytes <= command.room(within: ReplicaLimits.waitingBytesMax) else {
             return .notAppended
         }
         forwarded.append(command)
@@ -152,8 +245,11 @@ struct WriteDispatcher: Sendable {
     }
 
     mutating func takeForwarded() -> [EncodedCommand] {
-        let commands = forwarded
-        forwarded = []
+        var commands = exchange(&forwarded, with: [])
+        if holdsBack, forwardedBytes > 0 {
+            let removed = held.remove { if case .forwarded = $0 { true } else { false } }
+            for case .forwarded(let command) in removed { commands.append(command) }
+        }
         forwardedBytes = 0
         return commands
     }
@@ -165,7 +261,7 @@ struct WriteDispatcher: Sendable {
             ("finished writes", table.count - pending.count),
             ("bytes of finished writes", pending.reduce(table.bytes, -)),
             ("slots of finished writes", pending.isEmpty ? table.span : 0),
-            ("bytes of forwarded writes", forwarded.isEmpty ? forwardedBytes : 0),
+            ("bytes of forwarded writes", forwarded.isEmpty && !holdsBack ? forwardedBytes : 0),
         ]
     }
 }

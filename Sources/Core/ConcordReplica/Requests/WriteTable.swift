@@ -11,6 +11,8 @@ struct PendingWrite {
     var unsettledSends = 0
     /// When the write was last sent; `nil` while it waits to be sent.
     var sentAt: UInt64?
+    /// Whether it waits for its turn on a full link.
+    var isHeld = false
     /// How often the delay after a refusal has doubled.
     var retryDoublings: UInt8 = 0
     /// The earliest time to resend the write.
@@ -19,6 +21,7 @@ struct PendingWrite {
     fileprivate mutating func markSent(_ origin: Origin, now: UInt64) {
         command.setOrigin(origin)
         sentAt = now
+        isHeld = false
         unsettledSends += 1
     }
 }
@@ -62,10 +65,10 @@ struct WriteTable {
         }
     }
 
-    /// Returns the earliest time to send a write, or `nil` if it is answered or sent.
+    /// Returns the earliest time to send a write, or `nil` if it is answered, sent or held.
     func notBefore(ofUnsent sequence: UInt64) -> UInt64? {
         let slot = head + Int(sequence - first)
-        return slots[slot]?.sentAt == nil ? slots[slot]?.notBefore : nil
+        return slots[slot]?.sentAt == nil && slots[slot]?.isHeld == false ? slots[slot]?.notBefore : nil
     }
 
     /// Marks a write as sent, updating its command's origin in place to avoid a copy.

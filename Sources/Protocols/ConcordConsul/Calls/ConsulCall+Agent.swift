@@ -153,7 +153,7 @@ extension ConsulCall {
         withOwnState { [self] in respond(ConsulReply(render($0))) }
     }
 
-    private func withOwnState(_ body: @escaping (StateMachine) throws(ConsulReply) -> Void) {
+    func withOwnState(_ body: @escaping (StateMachine) throws(ConsulReply) -> Void) {
         if let datacenterRefusal { return respond(datacenterRefusal) }
         let answer = { [self] (state: StateMachine) throws(ConsulReply) in
             try require(nil, in: state)

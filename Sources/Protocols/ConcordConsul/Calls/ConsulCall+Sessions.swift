@@ -50,7 +50,7 @@ extension ConsulCall {
     func renewSession() throws(ConsulReply) {
         let id = try namedSession()
         let gone = ConsulReply(404, "Session id '\(name.text)' not found")
-        afterBarrier { [self] state throws(ConsulReply) in
+        let renew = { [self] (state: StateMachine) throws(ConsulReply) in
             try require(Right(.leases, .write), in: state)
             guard let stored = state.consulSession(id) else { throw gone }
             submit(.keepAlive(KeepAlive(leases: [id.lease], renews: true))) { [self] result throws(ConsulReply) in
@@ -58,6 +58,8 @@ extension ConsulCall {
                 respond(ConsulReply(.array([StepBudget.without(stored.json)])))
             }
         }
+        // The leader judges the renewal, so it need not wait until this member has the latest entries.
+        if gateway.member.isInOutage { afterBarrier(renew) } else { withOwnState(renew) }
     }
 
     func readSession() throws(ConsulReply) {

@@ -26,6 +26,7 @@ final class InboundPeerConnection {
     private let tls: ServerTLS.Port?
     private var handshake: Handshake
     private var input = ByteQueue()
+    private var inbox = PeerInbox(messageBytesMax: ServerLimits.peerFrameBytesMax)
     private var output = ByteQueue()
 
     init(
@@ -53,20 +54,22 @@ final class InboundPeerConnection {
     /// Reads and processes up to `ServerLimits.receiveBytesPerTurn` bytes.
     /// - Returns: the reason to disconnect, or `nil` if the connection stays open.
     func receive(scratch: borrowing ScratchBuffer, into events: inout [Event]) -> DisconnectReason? {
-        let (inputBefore, encryptedBefore) = (input.count, socket.tls?.receivedBytes)
+        let encryptedBefore = socket.tls?.receivedBytes
         let eventsBefore = events.count
-        if let end = read(scratch: scratch, into: &events) { return end }
+        var taken = 0
+        if let end = read(scratch: scratch, into: &events, taken: &taken) { return end }
         guard let identity else { return nil }
         // With TLS, the bytes may not even have completed a record.
         let isInPart =
             events.count > eventsBefore
-            ? !input.isEmpty : input.count > inputBefore || socket.tls?.receivedBytes != encryptedBefore
+            ? !input.isEmpty || !inbox.isEmpty : taken > 0 || socket.tls?.receivedBytes != encryptedBefore
         if isInPart { events.append(.sending(identity)) }
         return nil
     }
 
-    private func read(scratch: borrowing ScratchBuffer, into events: inout [Event]) -> DisconnectReason? {
-        var taken = 0
+    private func read(scratch: borrowing ScratchBuffer, into events: inout [Event], taken: inout Int)
+        -> DisconnectReason?
+    {
         while taken < ServerLimits.receiveBytesPerTurn {
             let result = socket.receive(into: &input, scratch: scratch)
             if let end = process(into: &events) { return end }
@@ -113,13 +116,12 @@ final class InboundPeerConnection {
 
     private func nextMessage() throws(MessageFailure) -> PeerMessage? {
         do {
-            guard
-                let frame = try PeerFrame.first(in: input, payloadBytesMax: ServerLimits.peerFrameBytesMax)
-            else { return nil }
-            guard frame.kind == .message else { throw MessageFailure() }
-            let message = try decode(frame)
-            input.consume(frame.byteCount)
-            return message
+            while let frame = try PeerFrame.first(in: input, payloadBytesMax: ServerLimits.peerFrameBytesMax) {
+                let message = try decode(frame)
+                input.consume(frame.byteCount)
+                if let message { return message }
+            }
+            return nil
         } catch {
             throw MessageFailure()
         }
@@ -127,7 +129,9 @@ final class InboundPeerConnection {
 
     /// This is a separate function so that the reader releases the queue's storage before the queue is next modified,
     /// which avoids a copy.
-    private func decode(_ frame: PeerFrame) throws(ByteError) -> PeerMessage {
+    private func decode(_ frame: PeerFrame) throws(ByteError) -> PeerMessage? {
+        if frame.kind == .piece { return try inbox.append(PeerPiece(decoding: input.storage[frame.payload])) }
+        guard frame.kind == .message else { throw .invalid }
         var reader = ByteReader(input.storage, in: frame.payload)
         let message = try PeerMessage(decoding: &reader)
         try reader.finish()

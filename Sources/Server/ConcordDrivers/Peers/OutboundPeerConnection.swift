@@ -20,7 +20,12 @@ final class OutboundPeerConnection {
     private let dialledAt: UInt64
     private var handshake: Handshake?
     private var input = ByteQueue()
+    /// The frames that are next. While the link keeps up, messages come here without passing through `outbox`.
     private var output = ByteQueue()
+    private(set) var outbox = PeerOutbox(featureLevel: 0)
+    private var window = SendWindow()
+    /// The socket's limit of unsent bytes; 0 until it is set.
+    private var socketWindowBytes = 0
     private var interest: Interest = .writable
     private let poller: Poller
     private let credentials: PeerCredentials
@@ -71,9 +76,9 @@ final class OutboundPeerConnection {
                 role: .dialer, identity: credentials.identity, secret: credentials.secret,
                 nonce: SystemRandom.bytes(count: PeerHello.nonceBytes), expectedCluster: credentials.expectedCluster,
                 output: &output)
-            return flush()
+            return flush(now: now)
         case .handshaking:
-            return continueHandshake(scratch: scratch, now: now) ?? flush()
+            return continueHandshake(scratch: scratch, now: now) ?? flush(now: now)
         case .established:
             if event.isReadable {
                 // Peers never send on this connection, so this is either a close or a protocol violation.
@@ -82,7 +87,7 @@ final class OutboundPeerConnection {
                 case .moved, .ended, .failed: return .closed
                 }
             }
-            return event.isWritable ? flush() : nil
+            return event.isWritable ? flush(now: now) : nil
         }
     }
 
@@ -97,7 +102,7 @@ final class OutboundPeerConnection {
         switch progress {
         case .failed(let failure):
             // Make one attempt to send the refusal frame.
-            _ = flush()
+            _ = flush(now: now)
             return .handshake(failure)
         case .established(let identity):
             guard input.isEmpty else { return .handshake(.malformed) }
@@ -107,6 +112,7 @@ final class OutboundPeerConnection {
                 return .failed(error)
             }
             phase = .established(identity)
+            outbox = PeerOutbox(featureLevel: min(identity.featureLevel, credentials.identity.featureLevel))
             deadline = .max
             establishedAt = now
             handshake = nil
@@ -121,17 +127,38 @@ final class OutboundPeerConnection {
 
     /// - Returns: `.overflow` if the send queue is full, in which case the message is dropped.
     func queue(_ message: PeerMessage) -> PeerDisconnectReason? {
-        guard output.count < ServerLimits.peerQueueBytesMax else { return .overflow }
-        PeerFrame.append(.message, to: &output) { message.encode(into: &$0) }
+        guard output.count + outbox.bytes < ServerLimits.peerQueueBytesMax else { return .overflow }
+        if outbox.isIdle, output.count + message.estimatedBytes <= window.bytes {
+            PeerFrame.append(.message, to: &output) { message.encode(into: &$0) }
+        } else {
+            outbox.append(message)
+        }
         return nil
     }
 
-    /// Sends buffered output, and registers for writability if the socket would block.
-    func flush() -> PeerDisconnectReason? {
+    /// Moves about half a window from the outbox to the output.
+    private func refill() {
+        let turnBytes = window.bytes / 2
+        while output.count < turnBytes, let part = outbox.next(turnBytes: turnBytes) {
+            switch part {
+            case .whole(let message): PeerFrame.append(.message, to: &output) { message.encode(into: &$0) }
+            case .piece(let piece): PeerFrame.append(.piece, to: &output) { piece.encode(into: &$0) }
+            }
+        }
+    }
+
+    /// Sends what waits, and registers for writability if the socket would block.
+    func flush(now: UInt64) -> PeerDisconnectReason? {
         var blocked = false
-        while !output.isEmpty && !blocked && !socket.isHandshaking {
+        while !blocked, !socket.isHandshaking {
+            if output.isEmpty, !outbox.isIdle { refill() }
+            if output.isEmpty { break }
+            if window.bytes != exchange(&socketWindowBytes, with: window.bytes) {
+                // Where the kernel lacks this option, heartbeats wait behind its buffer.
+                try? socket.limitUnsentBytes(to: window.bytes)
+            }
             switch socket.send(from: &output) {
-            case .moved: break
+            case .moved(let count): window.record(sent: count, now: now)
             case .blocked, .ended: blocked = true
             case .failed: return .closed
             }

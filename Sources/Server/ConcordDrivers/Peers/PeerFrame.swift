@@ -7,6 +7,7 @@ package struct PeerFrame: Equatable, Sendable {
         case proof = 2
         case refusal = 3
         case message = 16
+        case piece = 17
     }
 
     package enum Failure: Error, Equatable, Sendable {

@@ -1,7 +1,7 @@
 internal import ConcordBytes
 internal import ConcordLinux
 internal import ConcordRaft
-internal import ConcordReplica
+package import ConcordReplica
 
 /// The outbound link to one peer address, which is redialled with exponential backoff.
 final class PeerLink {
@@ -66,5 +66,17 @@ final class PeerLink {
         lastIdentity = identity
         usesPreviousSecret = false
         backoff = ServerLimits.redialMillisecondsMin
+    }
+}
+
+extension PeerNetwork {
+    /// The lanes that wait for their links.
+    package var backlogs: [PeerBacklog] {
+        var backlogs: [PeerBacklog] = []
+        for link in links {
+            guard let outbound = link.outbound, !outbound.outbox.isIdle, let peer = outbound.identity else { continue }
+            backlogs += outbound.outbox.backlog.map { PeerBacklog(peer: peer.id, lane: $0) }
+        }
+        return backlogs
     }
 }

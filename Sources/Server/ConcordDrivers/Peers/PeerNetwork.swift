@@ -72,7 +72,9 @@ package final class PeerNetwork {
     /// Flushes the messages queued in this turn, once per peer.
     package func flush(now: UInt64) {
         for link in links {
-            guard let outbound = link.outbound, outbound.identity != nil, let end = outbound.flush() else { continue }
+            guard let outbound = link.outbound, outbound.identity != nil, let end = outbound.flush(now: now) else {
+                continue
+            }
             finish(link, end, now: now)
         }
     }

@@ -22,6 +22,8 @@ final class ServerLoop: MemberOwner {
     private var vitals: VitalsKeeper
     let dataDirectory: String
     let peers: PeerNetwork
+    /// What the member was last told of the links that are full.
+    private var backlogs: [PeerBacklog] = []
     let ingress: Ingress
     let member: Member
     let gateway: Gateway
@@ -156,6 +158,7 @@ final class ServerLoop: MemberOwner {
     var replica: Replica { member.replica }
 
     private var nextDeadline: UInt64 {
+        guard backlogs == peers.backlogs else { return 0 }
         let deadline = min(member.nextDeadline, peers.nextDeadline, ingress.nextDeadline)
         return min(deadline, peerListener.resumesAt ?? .max, checkChanges.nextDeadline)
     }
@@ -253,6 +256,7 @@ final class ServerLoop: MemberOwner {
     }
 
     private func takePeerEvents() {
+        if exchange(&backlogs, with: peers.backlogs) != backlogs { member.step(.peerBacklogs(backlogs)) }
         peers.events.drain { event in
             switch event {
             case .connected(let peer): member.step(.peerConnected(peer))

@@ -178,19 +178,19 @@ struct ZooKeeperPacket: Equatable {
 }
 
 /// ZooKeeper's record format.
-enum JuteCoding {
+package enum JuteCoding {
     static let endOfMulti = int(-1) + [1] + int(-1)
 
-    static func int(_ number: Int) -> [UInt8] { Array(long(number).suffix(4)) }
+    package static func int(_ number: Int) -> [UInt8] { Array(long(number).suffix(4)) }
     static func long(_ number: Int) -> [UInt8] { (0..<8).map { UInt8(truncatingIfNeeded: number >> (56 - 8 * $0)) } }
-    static func buffer(_ bytes: [UInt8]?) -> [UInt8] { int(bytes?.count ?? -1) + (bytes ?? []) }
-    static func text(_ text: String) -> [UInt8] { buffer(text.bytes) }
+    package static func buffer(_ bytes: [UInt8]?) -> [UInt8] { int(bytes?.count ?? -1) + (bytes ?? []) }
+    package static func text(_ text: String) -> [UInt8] { buffer(text.bytes) }
     static func list(_ elements: [[UInt8]]) -> [UInt8] { int(elements.count) + elements.flat }
     /// What precedes each operation and each result of a multi.
     static func header(_ type: Int, error: Int = 0) -> [UInt8] { int(type) + [0] + int(error) }
 
     /// Reads a signed number of as many bytes as there are.
-    static func number(_ bytes: ArraySlice<UInt8>) -> Int {
+    package static func number(_ bytes: ArraySlice<UInt8>) -> Int {
         bytes.reduce(bytes.first ?? 0 > 127 ? -1 : 0) { $0 << 8 | Int($1) }
     }
 }

@@ -17,9 +17,11 @@ extension HTTPScenario {
         let (capacity, timeout) = (pick(1, 2, 3), pick(400, 1999, 2002, 5000) as UInt64)
         let patience = min(1000, timeout / 2)
         let links = try (0..<capacity + 3).map { _ in try connect() }
-        let requests = links.map { _ in Request("PUT /v1/kv\(freshPath())?timeout=\(timeout)ms", "1") }
+        let limitsCount = fork(50)
+        let value = String(repeating: "1", count: limitsCount ? 1 : 4096)
+        let requests = links.map { _ in Request("PUT /v1/kv\(freshPath())?timeout=\(timeout)ms", value) }
         let size = links[0].size(of: requests[0])
-        if fork(50) {
+        if limitsCount {
             gateway.limits.admittedRequestsMax = capacity
         } else {
             gateway.limits.admittedBytesMax = pick(size * capacity, size * (capacity - 1) + 1)
@@ -33,6 +35,7 @@ extension HTTPScenario {
         for line in ["GET /v1/cluster", "GET /v1/kv/a?wait=1s", "GET /v1/kv/a?min_revision=\(revision + 1)"] {
             try ask(Request(line), answering: .failed(.timeout), .timedOut)
         }
+        if !limitsCount { try ask(Request("PUT /v1/kv/small", "1"), answering: .failed(.timeout), .timedOut) }
         try ask(Self.renewal, answering: .failed(.timeout), .timedOut)
         try ask(requests[0], answering: .failed(.timeout), .timedOut, on: connect(isAdmin: true))
         try leave(links[capacity])

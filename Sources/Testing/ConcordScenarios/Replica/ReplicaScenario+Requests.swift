@@ -90,7 +90,8 @@ extension ReplicaScenario {
         }
         try write(at: followers[0])
         try expect(times(of: "refusal", from: leader, since: 0).count, 1, "the refusals")
-        // During a transfer it holds 64 MiB, of which each write takes 64 bytes more than its own size.
+        // During a transfer it holds 64 MiB, of which each write takes 64 bytes more than its own size. Large
+        // writes leave 512 KiB of that to small ones.
         func command(bytes: Int) -> EncodedCommand {
             let put = PutOperation(key: key("/a"), value: Array(repeating: 0, count: bytes))
             let origin = Origin(member: followers[0].id.rawValue, boot: 0, sequence: 1, done: 0)
@@ -99,7 +100,8 @@ extension ReplicaScenario {
         let large = command(bytes: (1 << 18) - 64 - command(bytes: 0).bytes.count)
         cluster.lose()
         leader.inputs.append(.stepDown)
-        for _ in 0...256 { leader.receive(.forward(large), from: followers[0]) }
+        for _ in 0...254 { leader.receive(.forward(large), from: followers[0]) }
+        leader.receive(.forward(command(bytes: 1000)), from: followers[0])
         try cluster.turn(leader)
         try expect(times(of: "refusal", from: leader, since: 0).count, 2, "the refusals")
     }

@@ -61,7 +61,7 @@ extension ReplicaScenario {
             if !isLarge { $0.appliedCommandsPerTurn = perTurn }
             $0.jobThreshold = hasJobs ? ReplicaLimits.jobThreshold : nil
         }
-        // Two large values fill a turn, and also an entry.
+        // Two large values fill a turn, and do not fit into one entry.
         let (member, bytes) = (followers[0], isLarge ? 600_000 : 1)
         cluster.paused = [member]
         try write(isLarge ? 4 : 3 * perTurn, bytes: bytes, at: leader)
@@ -70,7 +70,7 @@ extension ReplicaScenario {
         let last = leader.status.lastNumber
         for _ in 0..<4 { cluster.send(put(bytes: bytes), to: leader) }
         try cluster.settle()
-        try expect(leader.status.lastNumber - last, isLarge ? 2 : 1, "the entries of four writes")
+        try expect(leader.status.lastNumber - last, isLarge ? 4 : 1, "the entries of four writes")
     }
 
     /// A turn has 20,000 steps. A lookup takes ten, and each 256 bytes of an answer one.

@@ -22,10 +22,19 @@ extension ClusterSimulation {
         if case .forward = message { coverage.count(.changedByFollowers) }
         guard let member = target else { return }
         guard sender.targets.contains(member.address) else { return excuseUnreportedMove(of: member, to: sender) }
-        let delivered = plan.encodesMessages ? coded(message) : message
-        var parts: [UInt64] = []
-        let times = network.deliveries(of: message, from: sender.position, to: member.position, now: now, parts: &parts)
         if endurance != nil { checkIsNoCopy(message, from: sender, to: member) }
+        if !queue(message, from: sender, to: member) { transmit(message, from: sender, id, to: member) }
+    }
+
+    /// Puts a message on the link, or a piece of `bytes` with the message that it completes.
+    func transmit(
+        _ message: PeerMessage?, bytes: Int? = nil, from sender: SimulatedMember, _ id: MemberID,
+        to member: SimulatedMember
+    ) {
+        let delivered = plan.encodesMessages ? message.map(coded) : message
+        var parts: [UInt64] = []
+        let times = network.deliveries(
+            of: message, bytes: bytes, from: sender.position, to: member.position, now: now, parts: &parts)
         let connection = network.connection(from: sender.position, to: member.position)
         for time in parts {
             events.schedule(
@@ -33,7 +42,7 @@ extension ClusterSimulation {
                     nil, from: sender.position, id: id, to: member, process: member.process, connection: connection),
                 at: time)
         }
-        count(times, message)
+        if message != nil { count(times) }
         for case let time? in [times.0, times.1] {
             events.schedule(
                 .deliver(
@@ -42,7 +51,7 @@ extension ClusterSimulation {
         }
     }
 
-    private func count(_ times: (UInt64?, UInt64?), _ message: PeerMessage) {
+    private func count(_ times: (UInt64?, UInt64?)) {
         guard let first = times.0 else { return coverage.count(.lostMessages) }
         if times.1 != nil { coverage.count(.doubledMessages) }
         if first > now + 10_000 { coverage.count(.overtakenMessages) }

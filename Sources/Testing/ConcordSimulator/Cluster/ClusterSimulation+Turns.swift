@@ -65,6 +65,7 @@ extension ClusterSimulation {
     func endTurn(of member: SimulatedMember) {
         guard let running = member.running, let loop = member.loop else { return }
         if !member.isInTurn { beginTurn(of: member) }
+        reportBacklogs(to: member)
         running.endTurn(loop)
         endIngressTurn(of: member)
         endurance?.endedTurn(of: member.position)

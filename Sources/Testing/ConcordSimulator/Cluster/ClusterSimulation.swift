@@ -18,6 +18,8 @@ package final class ClusterSimulation {
         case tick(SimulatedMember, process: UInt64)
         /// A message arrives, or with `nil` a part of one.
         case deliver(PeerMessage?, from: Int, id: MemberID, to: SimulatedMember, process: UInt64, connection: UInt64)
+        /// A link that was full takes more.
+        case room(SimulatedMember, process: UInt64, to: SimulatedMember, connection: UInt64)
         case connect(SimulatedMember, SimulatedMember)
         case lost(MemberID, at: SimulatedMember, process: UInt64)
         case diskDone(SimulatedMember, process: UInt64, work: UInt64)
@@ -29,6 +31,7 @@ package final class ClusterSimulation {
         case resume(SimulatedMember, process: UInt64)
         case trickle
         case library
+        case call(() -> Void)
         case wire(WireWorkload.Event)
         case health(HealthEvent)
         case endurance(Endurance.Event)
@@ -61,6 +64,7 @@ package final class ClusterSimulation {
     var api: APIWorkload?
     var health: HealthWorkload
     var endurance: Endurance?
+    var neighbourhood: Neighbourhood?
     var library: LibraryWorkload?
     var registers = RegisterCalls()
     var leaderChurn: LeaderChurn?
@@ -147,7 +151,7 @@ package final class ClusterSimulation {
     /// The number of answers that clients recorded.
     package var operationsCount: Int {
         registers.calls.count + (library?.requestsCount ?? 0) + etcd.calls.count + consul.calls.count
-            + (api?.history.calls.count ?? 0)
+            + (api?.history.calls.count ?? 0) + (neighbourhood?.answersCount ?? 0)
     }
 
     /// Runs to the end and checks what the clients saw.
@@ -162,6 +166,7 @@ package final class ClusterSimulation {
         }
         if problems.isEmpty { checkTheEnd() }
         library?.clients.end()
+        neighbourhood?.end()
         recordCoverage()
         if plan.kind == .tree { runComponentTrials() }
     }
@@ -231,10 +236,14 @@ package final class ClusterSimulation {
             if let member = runnableMember(member, process, event) { finish(job, of: member) }
         case .probed(let member, let process, let flight):
             if let member = runnableMember(member, process, event) { finish(flight, of: member) }
+        case .room(let member, let process, let receiver, let connection):
+            guard connection == network.connection(from: member.position, to: receiver.position) else { return }
+            if runnableMember(member, process, event) != nil { drainOutbox(from: member, to: receiver) }
         case .connect(let dialer, let acceptor): connect(dialer, acceptor)
         case .restart(let member): restart(member)
         case .resume(let member, let process): if member.process == process { resume(member) }
         case .trickle: trickle()
+        case .call(let action): action()
         case .library: runLibrary()
         case .wire(let event): run(event)
         case .health(let event): run(event)

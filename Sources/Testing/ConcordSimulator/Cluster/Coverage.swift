@@ -145,6 +145,10 @@ package enum Sometimes: String, CaseIterable, Sendable {
     case libraryHolderOverlapped = "a holder began while one that had lost its lease still ran"
     case libraryItemRetaken = "an item of a work queue was handed out again"
     case libraryWatchRestarted = "the library's watch started again from the whole state"
+
+    case greedyWroteInBulk = "a greedy token's large write succeeded beside a bystander"
+    case greedyOverloaded = "a greedy token was refused as overload"
+    case greedyFilledState = "a greedy token filled the state or its quota"
 }
 
 /// Coverage counters for one run or for many.

@@ -19,6 +19,8 @@ package enum SeedKind: String, CaseIterable, Sendable {
     case mixed
     /// Programs that use the client library.
     case library
+    /// A greedy token and a bystander, by a `NeighbourPlan`.
+    case neighbours
 
     package static let seedsCount: UInt64 = 1_000_000_000
 
@@ -54,6 +56,7 @@ package enum SeedKind: String, CaseIterable, Sendable {
         case .consul: all(from: .consulQueryWoken, through: .consulTransactionFailed)
         case .badWorld: all(from: .leaderKilledInBadWorld, through: .directoryRemoved)
         case .library: all(from: .libraryReplayed, through: .libraryWatchRestarted)
+        case .neighbours: all(from: .greedyWroteInBulk, through: .greedyFilledState)
         case .mixed: [.leaseExpired, .tokenRevoked] + Self.etcd.situations + Self.consul.situations
         default: []
         }

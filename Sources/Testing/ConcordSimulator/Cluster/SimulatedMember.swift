@@ -116,6 +116,8 @@ final class SimulatedMember {
     var hasLeft = false
     /// The peer addresses that the member wants to connect to.
     var targets: Set<String> = []
+    /// What the process was last told of its links that are full.
+    var backlogs: [PeerBacklog] = []
     /// The member's ID, available even while it is down.
     var knownID: MemberID?
     /// Whether restarts are suppressed.
@@ -169,6 +171,7 @@ final class SimulatedMember {
 
     /// Discards the state that does not survive a crash.
     func resetProcess() {
+        backlogs = []
         // A snapshot may include entries that were applied before they were durable here.
         if !unfinishedWrites.isEmpty { rot.recordLogGap(upTo: checkedIndex) }
         process += 1

@@ -51,6 +51,11 @@ package struct SimulationPlan: Sendable {
     package var snapshots: SnapshotSettings
     private(set) var world: BadWorld?
     private(set) var endurance: EndurancePlan?
+    private(set) var neighbours: NeighbourPlan?
+    /// What an outbox sends of one message at a time. It is small, so that small messages overtake each other too.
+    private(set) var pieceBytes = 200
+    /// What the socket and the network hold before a link counts as full.
+    var linkBufferBytes: Int { 4 * pieceBytes }
 
     /// The intervals are short, so that even short runs complete several state checks.
     static let stateChecks = StateCheckSettings(
@@ -113,6 +118,7 @@ package struct SimulationPlan: Sendable {
         faults = []
         if outlastsReserves { shrinkReserves(&random) }
         if kind == .badWorld || kind == .holders && seed.isMultiple(of: 10) { enterBadWorld(&random) }
+        if kind == .neighbours { meetNeighbours(&random) }
         faults = drawFaults(&random)
         if isTree { drawPace(&random) } else { delayFaults() }
     }
@@ -143,13 +149,28 @@ package struct SimulationPlan: Sendable {
         guard !seed.isMultiple(of: 2) else { return }
         let plan = EndurancePlan(in: world, &random)
         endurance = plan
-        members = random.draw(from: [3, 3, 5])
-        classes = []
+        useLimitsOfProduction(&random)
         faultyMicroseconds = plan.endMicroseconds + plan.promiseMicroseconds + 500_000
-        // The limits are those of production.
-        raft = RaftSettings()
         snapshots = plan.episode == .snapshot ? SnapshotSettings(logBytes: 50_000) : SnapshotSettings()
         segmentBytes = plan.valueBytes > 0 ? 2 << 20 : 256 << 10
+    }
+
+    private mutating func meetNeighbours(_ random: inout SeededRandom) {
+        let plan = NeighbourPlan(&random)
+        neighbours = plan
+        world = plan.world
+        useLimitsOfProduction(&random)
+        faultyMicroseconds = plan.endMicroseconds
+        snapshots = SnapshotSettings()
+        segmentBytes = 2 << 20
+    }
+
+    /// Also removes the faults.
+    private mutating func useLimitsOfProduction(_ random: inout SeededRandom) {
+        members = random.draw(from: [3, 3, 5])
+        classes = []
+        raft = RaftSettings()
+        pieceBytes = 8 << 10
         appliedCommandsPerTurn = ReplicaLimits.appliedCommandsPerTurn
         pendingWriteBytesMax = ReplicaLimits.waitingBytesMax
         jobThreshold = nil
@@ -157,7 +178,9 @@ package struct SimulationPlan: Sendable {
     }
 
     /// The conditions of a bad world, for a trace.
-    package var worldText: String? { world.map { "\($0)" + (endurance.map { ", \($0)" } ?? "") } }
+    package var worldText: String? {
+        neighbours.map { "\($0)" } ?? world.map { "\($0)" + (endurance.map { ", \($0)" } ?? "") }
+    }
 
     /// Cluster sizes to pick from. Three is the most common, as in production.
     private static let sizes = [1, 2, 3, 3, 3, 3, 3, 3, 3, 4, 5, 5, 5, 6, 7]

@@ -15,7 +15,7 @@ extension ClusterSimulation {
     ) -> RequestID {
         lastRequest += 1
         var request = ReplicaRequest(id: RequestID(lastRequest), timeoutMilliseconds: milliseconds, body: body)
-        if api != nil, plan.kind.profile != .tree { request.principal = .local }
+        if api != nil && plan.kind.profile != .tree || neighbourhood != nil { request.principal = .local }
         member.waiting[request.id] = handler
         step(member, .request(request))
         return request.id

@@ -53,7 +53,7 @@ struct SimulatedStream {
     private static let readMicroseconds: UInt64 = 10_000
 
     /// When the queue will be empty.
-    private var idleAt: UInt64 = 0
+    private(set) var idleAt: UInt64 = 0
     private(set) var lastArrival: UInt64 = 0
 
     /// - Returns: when the message is complete, and the earlier times at which the receiver reads a part of it.

@@ -40,6 +40,7 @@ struct SimulatedNetwork {
         /// When the last message arrives that the link has delayed while it was slow.
         var slowUntil: UInt64 = 0
         var stream = SimulatedStream()
+        var outbox: SimulatedOutbox?
     }
 
     var conditions: Conditions
@@ -83,7 +84,9 @@ struct SimulatedNetwork {
         for one in 0..<count {
             for other in 0..<count {
                 let link = links[one * count + other]
-                if link.extra > 0 || max(link.slowUntil, link.stream.lastArrival) > now { close(one, other) }
+                if link.extra > 0 || link.outbox != nil || max(link.slowUntil, link.stream.lastArrival) > now {
+                    close(one, other)
+                }
             }
         }
         for link in links.indices { (links[link].cuts, links[link].extra) = (0, 0) }
@@ -95,7 +98,20 @@ struct SimulatedNetwork {
             links[link].connection += 1
             (links[link].lastDelivery, links[link].slowUntil) = (0, 0)
             links[link].stream = SimulatedStream()
+            links[link].outbox = nil
         }
+    }
+
+    /// `nil` unless the link is full.
+    subscript(outboxFrom from: Int, to to: Int) -> SimulatedOutbox? {
+        get { links[from * count + to].outbox }
+        _modify { yield &links[from * count + to].outbox }
+    }
+
+    /// Returns from when the link's queue has at most `bufferBytes`.
+    func time(ofRoomFrom from: Int, to: Int, bufferBytes: Int) -> UInt64 {
+        let idleAt = links[from * count + to].stream.idleAt
+        return idleAt - min(idleAt, world?.microseconds(toSend: bufferBytes) ?? .max)
     }
 
     /// Returns the link's current connection generation.
@@ -104,8 +120,11 @@ struct SimulatedNetwork {
     }
 
     /// Returns the arrival times of a message sent now: none if it is lost, two if it is duplicated.
+    /// - Parameter bytes: the size of a piece, which has a message only if it is the last.
     /// - Parameter parts: gets the times at which a part of the message arrives.
-    mutating func deliveries(of message: PeerMessage, from: Int, to: Int, now: UInt64, parts: inout [UInt64]) -> (
+    mutating func deliveries(
+        of message: PeerMessage?, bytes: Int?, from: Int, to: Int, now: UInt64, parts: inout [UInt64]
+    ) -> (
         UInt64?, UInt64?
     ) {
         let link = from * count + to
@@ -113,8 +132,8 @@ struct SimulatedNetwork {
         var arrival = now
         if let world {
             var writer = ByteWriter()
-            message.encode(into: &writer)
-            (arrival, parts) = links[link].stream.send(bytes: writer.count, now: now, in: world, &random)
+            if bytes == nil { message?.encode(into: &writer) }
+            (arrival, parts) = links[link].stream.send(bytes: bytes ?? writer.count, now: now, in: world, &random)
             parts = parts.map { $0 + conditions.delayMicroseconds.lowerBound + links[link].extra }
         }
         arrival += delay() + links[link].extra

@@ -26,7 +26,7 @@ extension ClusterSimulation {
             nanoseconds: { [weak self, weak member] in
                 // Open calls end after the simulation does.
                 guard let self, let member else { return .max / 2 }
-                guard api == nil else { return readClock(of: member) }
+                guard api == nil, neighbourhood == nil else { return readClock(of: member) }
                 if wire.environment.chance(percent: wire.hurryPercent) { member.extraNanoseconds += 3_000_000 }
                 return member.extraNanoseconds
             },
@@ -38,9 +38,9 @@ extension ClusterSimulation {
         var settings = FrontEnds.Settings(
             etcd: .simulated(etcd.budgets ?? EtcdBudgets()), zooKeeper: api?.zooKeeper ?? ZooKeeperSettings(),
             consul: consul.settings ?? ConsulSettings())
-        settings.servesEtcd = etcd.budgets != nil
-        settings.servesZooKeeper = api != nil
-        settings.servesConsul = consul.settings != nil
+        settings.servesEtcd = etcd.budgets != nil || neighbourhood != nil
+        settings.servesZooKeeper = api != nil || neighbourhood != nil
+        settings.servesConsul = consul.settings != nil || neighbourhood != nil
         let frontEnds = FrontEnds(Endpoints(settings: .simulated), settings, port.gateway)
         frontEnds.http.renderMetrics = { [unowned port] in Array(port.metrics.utf8) }
         frontEnds.served.forEach(port.add)

@@ -46,6 +46,8 @@ extension ClusterSimulation {
     func startWireClients() {
         if let profile = plan.kind.profile {
             startAPIClients(profile)
+        } else if let neighbours = plan.neighbours {
+            neighbourhood = Neighbourhood(neighbours, self)
         } else {
             wire.hurryPercent = wire.random.draw(from: [0, 0, 0, 30, 80])
             if chance(30) { wire.historyRevisions = wire.random.draw(from: [0, 3, 20]) }
@@ -217,6 +219,7 @@ extension ClusterSimulation {
     }
 
     func readOutput(of channel: Channel) {
+        if let client = neighbourhood?.clients[ObjectIdentifier(channel)] { return client.read() }
         guard let link = wire.links.first(where: { $0.channel === channel }), now >= link.stalledUntil else { return }
         let wasSilent = link.conversation.output.isEmpty
         if !channel.output.isEmpty {

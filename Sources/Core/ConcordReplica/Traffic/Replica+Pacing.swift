@@ -1,0 +1,46 @@
+import ConcordModel
+import ConcordRaft
+import ConcordStorage
+
+// Holds writes back while the links that they need are full.
+
+extension Replica {
+    /// The followers to which the log is waiting to be sent.
+    private var laggards: [MemberID] { pacer.backlogs.filter { $0.lane == .log }.map(\.peer) }
+
+    private func hasBacklogToLeader(in lane: PeerLane) -> Bool {
+        pacer.backlogs.contains { $0.lane == lane && $0.peer == raftStatus.leader }
+    }
+
+    @inline(never) mutating func followBacklogs() {
+        guard isLeader else {
+            let isFull = hasBacklogToLeader(in: .write) || hasBacklogToLeader(in: .largeWrite)
+            return pacer.observe(isFull: isFull, now: now)
+        }
+        let laggards = laggards
+        for follower in laggards { raft?.sendCommitNotice(to: follower) }
+        pacer.observe(isFull: !laggards.isEmpty && raft?.replicatesToQuorum(without: laggards) == false, now: now)
+    }
+
+    /// Returns the writes that are proposed or forwarded in this turn.
+    mutating func takeWritesToSend() -> WriteDispatcher.Taken {
+        let allowance = pacer.backlogs.isEmpty ? pacer.allowance(small: true, large: true) : allowanceWithBacklogs()
+        let taken = writes.take(allowance, member: record.id, boot: record.boot, now: now)
+        if writes.holdsBack, !taken.forwarded.isEmpty || !taken.own.isEmpty {
+            pacer.widen()
+            // The next turn knows whether the links have taken these.
+            writes.retry(at: now)
+        }
+        return taken
+    }
+
+    @inline(never) private mutating func allowanceWithBacklogs() -> WritePacer.Allowance {
+        guard isLeader else {
+            return pacer.allowance(small: !hasBacklogToLeader(in: .write), large: !hasBacklogToLeader(in: .largeWrite))
+        }
+        let awaitsLaggards = !pacer.isFull && now < pacer.waitsUntil && !laggards.isEmpty
+        if awaitsLaggards { writes.retry(at: pacer.waitsUntil) }
+        let hasRoom = !pacer.isFull && !awaitsLaggards
+        return pacer.allowance(small: hasRoom, large: hasRoom)
+    }
+}

@@ -1,0 +1,107 @@
+import ConcordBytes
+import ConcordReference
+
+/// A modest program with a token of its own. Each of its requests must succeed in the promised time.
+struct Bystander {
+    private let neighbourhood: Neighbourhood
+
+    init(in neighbourhood: Neighbourhood) { self.neighbourhood = neighbourhood }
+
+    func start() {
+        holdLock()
+        holdSessions()
+        let (writer, locker) = (neighbourhood.client("calm"), neighbourhood.client("calm"))
+        keep { again in
+            let header = neighbourhood.retryHeader(ofClient: neighbourhood.random.chance(percent: 10))
+            let put = NeighbourRequest("PUT /v1/kv/calm/key?timeout=60s", value: [49], header: header)
+            neighbourhood.demand("a small write", [put], of: writer, then: again)
+        }
+        keep { again in
+            lock("brief", ttlSeconds: 60, with: locker) { lease in
+                let revocation = NeighbourRequest("DELETE /v1/leases/\(lease)?timeout=60s")
+                neighbourhood.demand("the end of a lease", [revocation], of: locker, then: again)
+            }
+        }
+    }
+
+    /// Repeats a routine, with pauses, until the greedy token is gone.
+    private func keep(_ routine: @escaping (_ again: @escaping () -> Void) -> Void) {
+        guard !neighbourhood.isRevoked else { return }
+        routine { neighbourhood.after(300_000 + neighbourhood.random.below(400_000)) { keep(routine) } }
+    }
+
+    private func renewal(of lease: String) -> NeighbourRequest {
+        NeighbourRequest("POST /v1/leases/\(lease)/keepalive?timeout=60s")
+    }
+
+    private func lock(
+        _ name: String, ttlSeconds: Int, with client: NeighbourClient, then next: @escaping (String) -> Void
+    ) {
+        let grant = NeighbourRequest("POST /v1/leases?timeout=60s", ["ttl": "\(ttlSeconds)s"])
+        neighbourhood.demand("a new lease", grant, of: client) { answer in
+            let lease = answer.document?["lease"]?.string ?? ""
+            let claim = NeighbourRequest("POST /v1/locks/calm/\(name)?timeout=60s", ["lease": lease])
+            neighbourhood.demand("a first renewal", [renewal(of: lease)], of: client) {
+                neighbourhood.demand("a new lock", [claim], of: client) { next(lease) }
+            }
+        }
+    }
+
+    private func holdLock() {
+        let (holder, reader) = (neighbourhood.client("calm"), neighbourhood.client("calm"))
+        lock("held", ttlSeconds: neighbourhood.ttlSeconds, with: holder) { lease in
+            keepRenewing("a lease", renewal(of: lease), with: holder)
+            let instance = NeighbourRequest(
+                "PUT /v1/services/calm/one", ["lease": lease, "address": "10.1.0.1", "port": 80])
+            neighbourhood.demand("a registration", [instance], of: reader) {
+                keep { again in
+                    let path = neighbourhood.random.draw(from: ["services/calm", "locks/calm/held"])
+                    neighbourhood.demand("a lookup", NeighbourRequest("GET /v1/\(path)?timeout=60s"), of: reader) {
+                        let isHeld = neighbourhood.isRevoked || $0.body.contains(Array(lease.utf8))
+                        if isHeld {
+                            again()
+                        } else {
+                            neighbourhood.simulation.problem("the bystander has lost \(path)")
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    private func holdSessions() {
+        func hold(
+            _ what: String, _ grant: NeighbourRequest, _ renewal: @escaping (NeighbourClient.Answer) -> NeighbourRequest
+        ) {
+            let client = neighbourhood.client("calm")
+            neighbourhood.demand(what, grant, of: client) { answer in
+                let renewal = renewal(answer)
+                neighbourhood.demand("a first renewal of \(what)", [renewal], of: client) {
+                    keepRenewing(what, renewal, with: client)
+                }
+            }
+        }
+        let (ttl, ping) = (neighbourhood.ttlSeconds, NeighbourRequest.zooKeeper(type: 11, []))
+        hold("a session of ZooKeeper", ping) { _ in ping }
+        hold("a lease of etcd", .etcd("Lease/LeaseGrant", WireMessage().with(1, "TTL", Int64(ttl)).with(2, "ID", 7))) {
+            _ in
+            .etcd("Lease/LeaseKeepAlive", WireMessage().with(1, "ID", 7))
+        }
+        hold(
+            "a session of Consul",
+            NeighbourRequest("PUT /v1/session/create", ["TTL": "\(max(ttl, 10))s"], isConsul: true)
+        ) {
+            NeighbourRequest("PUT /v1/session/renew/\($0.document?["ID"]?.string ?? "")", isConsul: true)
+        }
+    }
+
+    private func keepRenewing(_ what: String, _ renewal: NeighbourRequest, with client: NeighbourClient) {
+        keep { again in
+            neighbourhood.demand("a renewal of \(what)", renewal, of: client, isRenewal: true) { answer in
+                // To etcd, the renewal of a lease that has ended is a success.
+                guard answer.message?.number(3, "TTL") == 0 else { return again() }
+                neighbourhood.simulation.problem("the bystander has lost \(what)")
+            }
+        }
+    }
+}

@@ -1,0 +1,54 @@
+import ConcordBytes
+
+/// A run without faults in which one token is greedy, so that it is known what another token is owed at any time.
+struct NeighbourPlan: Sendable {
+    static let greedMicroseconds: ClosedRange<UInt64> = 4_000_000...9_000_000
+
+    private(set) var world = BadWorld()
+    let valueBytes: Int
+    /// What the greedy token does, and on how many connections.
+    private(set) var crowds: [(habit: GreedyHabit, count: Int)] = []
+    /// Settings that make the pools so small that a run can fill them.
+    private(set) var settings: [(name: String, value: Int)] = []
+    let hasQuota: Bool
+    let admitsFew: Bool
+    /// Whether the operator holds the cluster at feature level 5, where pools have no shares and messages no pieces.
+    let holdsLevel: Bool
+
+    init(_ random: inout SeededRandom) {
+        world.bytesPerSecond = random.draw(from: [375_000, 375_000, 375_000, 1_250_000, 2_500_000, 125_000_000])
+        world.latencyMicroseconds = random.draw(from: [0, 1000, 10_000])
+        world.syncMicroseconds = 0...random.draw(from: [0, 2000, 10_000])
+        valueBytes = random.draw(from: world.bytesPerSecond > 2_500_000 ? [20_000] : [20_000, 100_000, 500_000])
+        hasQuota = random.chance(percent: 30)
+        admitsFew = random.chance(percent: 50)
+        holdsLevel = random.chance(percent: 15)
+        for number in 0...random.below(5) {
+            let habit = random.draw(
+                from: number == 0 && random.chance(percent: 50) ? GreedyHabit.bulk : GreedyHabit.allCases)
+            crowds.append((habit, random.draw(from: GreedyHabit.bulk.contains(habit) ? [2, 8] : [4, 20, 80])))
+        }
+        let pools = [
+            ("idempotency_keys_max", 400), ("idempotency_bytes_max", 200_000), ("clients_max", 100),
+            ("state_bytes_max", 100_000), ("state_nodes_max", 200),
+        ]
+        for pool in pools where random.chance(percent: 60) && !holdsLevel { settings.append(pool) }
+    }
+
+    // These are the promises of docs/reference/specification.md, "Neighbours".
+
+    /// Within this time, a renewal that is not logged succeeds.
+    var renewalMicroseconds: UInt64 { 1_000_000 + questionsMicroseconds + (holdsLevel ? 4 * valueMicroseconds : 0) }
+
+    /// Within this time, any other small request does.
+    var requestMicroseconds: UInt64 { renewalMicroseconds + 2 * valueMicroseconds }
+
+    private var valueMicroseconds: UInt64 { world.microseconds(toSend: valueBytes) }
+
+    private var questionsMicroseconds: UInt64 {
+        crowds.contains { $0.habit == .renewals } ? 2 * world.microseconds(toSend: 128 << 10) : 0
+    }
+
+    /// The end leaves time for the last requests of the administrator and the bystander.
+    var endMicroseconds: UInt64 { NeighbourPlan.greedMicroseconds.upperBound + 4 * requestMicroseconds }
+}

@@ -1,0 +1,20 @@
+import ConcordDrivers
+import Testing
+
+@Suite struct SendWindowTests {
+    @Test func `the window follows what the link has lately carried`() {
+        var window = SendWindow()
+        var now: UInt64 = 0
+        for (bytesPerMillisecond, expected) in [
+            (375, 16 << 10), (125_000, 2 << 20), (2500, 32 << 10), (1 << 20, 4 << 20),
+        ] {
+            for _ in 0..<250 {
+                now += 1
+                window.record(sent: bytesPerMillisecond, now: now)
+            }
+            #expect(window.bytes == expected)
+        }
+        window.record(sent: 1, now: now + 200)
+        #expect(window.bytes == 16 << 10)
+    }
+}

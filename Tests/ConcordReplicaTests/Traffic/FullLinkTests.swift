@@ -1,0 +1,133 @@
+import ConcordModel
+import ConcordRaft
+import ConcordReplica
+import ConcordScripted
+import Testing
+
+@Suite struct FullLinkTests {
+    private let cluster = LeaseHarness(level: 5)
+    private let large = String(repeating: "x", count: 100_000)
+
+    private var followers: [Int] { cluster.followers.sorted() }
+
+    private func report(_ lane: PeerLane = .log, to peers: [Int], at member: Int? = nil) {
+        let backlogs = peers.map { PeerBacklog(peer: cluster[$0].id, lane: lane) }
+        cluster[member ?? cluster.leader].inputs.append(.peerBacklogs(backlogs))
+        cluster.pass(1)
+    }
+
+    private func put(_ value: String, at member: Int? = nil) -> UInt64 {
+        defer { cluster.pass(1) }
+        return cluster.request(cluster.put("/key", value), at: member ?? cluster.leader)
+    }
+
+    private func revision(_ request: UInt64) -> UInt64? { cluster.outcome(request)?.revision.rawValue }
+
+    @Test func `writes wait before the log while a quorum's links are full, and small ones go first`() {
+        report(to: followers)
+        let requests = [put(large), put(large, at: followers[0]), put("small", at: followers[1])]
+        #expect(requests.compactMap(revision) == [])
+        report(to: [])
+        #expect(requests.map(revision) == [2, 3, 1])
+    }
+
+    @Test func `one full link holds nothing back, unless the other follower is gone`() {
+        report(to: [followers[0]])
+        cluster.pass(1000)
+        #expect(revision(put(large)) == 1)
+        cluster.unreachable = [followers[1]]
+        cluster.pass(2000)
+        #expect(revision(put(large)) == nil)
+    }
+
+    @Test func `a slower follower gets half as long again as the quorum took`() {
+        report(to: followers)
+        let request = put(large)
+        cluster.pass(400)
+        report(to: [followers[0]])
+        cluster.pass(190)
+        #expect(revision(request) == nil)
+        cluster.pass(20)
+        #expect(revision(request) == 1)
+    }
+
+    @Test func `a follower forwards small writes while a large one fills its link`() {
+        report(.largeWrite, to: [cluster.leader], at: followers[0])
+        let requests = [put(large, at: followers[0]), put("small", at: followers[0])]
+        #expect(requests.map(revision) == [nil, 1])
+        report(to: [], at: followers[0])
+        #expect(requests.map(revision) == [2, 1])
+    }
+
+    @Test func `a held write that times out or loses its client has no effect`() {
+        report(to: followers)
+        let (overdue, forwarded) = (put(large), put(large, at: followers[0]))
+        cluster.pass(10_100)
+        #expect(cluster.reply(to: overdue)?.failure == .timeout)
+        #expect(cluster.reply(to: forwarded)?.failure == .outcomeUnknown)
+        let abandoned = put(large)
+        cluster[cluster.leader].inputs.append(.abandon(RequestID(abandoned)))
+        let last = put(large, at: followers[0])
+        cluster.pass(100)
+        report(to: [])
+        #expect(revision(last) == 1)
+        #expect(cluster.replicas.flatMap(\.leftovers).allSatisfy { $0.size == 0 })
+    }
+
+    @Test func `held writes take effect once under the next leader`() {
+        report(to: followers)
+        let requests = [put(large), put(large, at: followers[0]), put("small", at: followers[1])]
+        cluster[cluster.leader].inputs.append(.stepDown)
+        cluster.pass(500)
+        #expect(requests.compactMap(revision).sorted() == [1, 2, 3])
+        #expect(cluster.replicas.allSatisfy { $0.status.revision == Revision(3) })
+    }
+
+    @Test func `a follower learns of a commit although the log's lane stands still`() {
+        report(to: [followers[0]])
+        cluster.intercept = { _, _, message in
+            guard message.lane == .log, case .raft(let raft) = message, case .append(let append) = raft.body else {
+                return message
+            }
+            return append.entries.isEmpty ? nil : message
+        }
+        #expect(revision(put("small", at: followers[0])) == 1)
+    }
+
+    /// Every message takes 1.5 s, and so the barrier takes longer than the leader keeps one copy of a renewal.
+    @Test(arguments: [false, true]) func `a renewal waits as long as its caller does`(isAtFollower: Bool) {
+        let lease = cluster.grant(ttl: 60_000)
+        var underWay: [(due: UInt64, from: Int, to: Int, message: PeerMessage)] = []
+        cluster.intercept = { [unowned cluster] from, to, message in
+            underWay.append((cluster.now + 1500, from, to, message))
+            return nil
+        }
+        let request = cluster.keepAlive(lease, at: isAtFollower ? followers[0] : cluster.leader)
+        for _ in 0..<198 {
+            for sent in underWay where sent.due <= cluster.now {
+                cluster[sent.to].receive(sent.message, from: cluster[sent.from])
+            }
+            underWay.removeAll { $0.due <= cluster.now }
+            for follower in followers {
+                cluster[follower].inputs.append(.peerSending(cluster[cluster.leader].id))
+                cluster[cluster.leader].inputs.append(.peerSending(cluster[follower].id))
+            }
+            cluster.pass(50)
+        }
+        #expect(cluster.renewal(request)?.status.isRenewed == true)
+    }
+
+    @Test func `one caller's keep-alives leave room on the link for another's`() {
+        var sent: [Int] = []
+        cluster.intercept = { _, _, message in
+            guard case .keepAliveRequest(_, let keepAlive) = message else { return message }
+            sent.append(keepAlive.leases.count)
+            return nil
+        }
+        let many = KeepAlive(leases: Array(repeating: LeaseID(1), count: 2500), renews: true)
+        for _ in 0..<10 { _ = cluster.request(.keepAlive(many), at: followers[0], as: Principal(certificate: [65])) }
+        _ = cluster.keepAlive(LeaseID(1), at: followers[0])
+        cluster.pass(10)
+        #expect(sent == [2500, 2500, 1])
+    }
+}

@@ -131,9 +131,13 @@ func optimizedTests(_ name: String, _ dependencies: [Target.Dependency]) -> Targ
     return .testTarget(name: name, dependencies: dependencies, swiftSettings: strict + [wholeModules, testFlags])
 }
 
-/// The tests of a module that has episodes. They may import whatever the scenarios do.
+/// The tests of a module that has episodes. They may import whatever the scenarios do. SwiftPM recompiles a target only
+/// for its direct dependencies, and code for an outdated layout of the core's values would crash.
 func scenarioTests(_ module: String, _ others: [Target.Dependency] = []) -> Target {
-    tests(module + "Tests", [.target(name: module), "ConcordScenarios"] + others)
+    let core = ["ConcordModel", "ConcordRaft", "ConcordState", "ConcordReplica", "ConcordGateway"].filter {
+        $0 != module
+    }
+    return tests(module + "Tests", (core + [module, "ConcordScenarios"]).map { .target(name: $0) } + others)
 }
 
 let socketsOnly: TargetDependencyCondition? = .when(platforms: [.linux], traits: ["SocketTransport", "AllTransports"])

@@ -104,6 +104,9 @@ package struct StreamSocket: ~Copyable, Sendable {
             "set the keep-alive of a connection")
     }
 
+    /// The bytes that wait in the kernel, or 0 if it does not tell.
+    package var unsentBytes: Int { Int(max(concord_unsent(descriptor.number), 0)) }
+
     /// Makes `send` block once about this many bytes wait in the kernel. Those that are on their way do not count.
     package func limitUnsentBytes(to count: Int) throws(SystemError) {
         _ = try checked(concord_limit_unsent(descriptor.number, Int32(clamping: count)), "limit the unsent bytes")

@@ -26,6 +26,9 @@ final class OutboundPeerConnection {
     private var window = SendWindow()
     /// The socket's limit of unsent bytes; 0 until it is set.
     private var socketWindowBytes = 0
+    /// Until when the link counts as full but moving, and whether the socket is tuned for that.
+    private var loadedUntil: UInt64 = 0
+    private var isLoaded = false
     private var interest: Interest = .writable
     private let poller: Poller
     private let credentials: PeerCredentials
@@ -151,17 +154,27 @@ final class OutboundPeerConnection {
     func flush(now: UInt64) -> PeerDisconnectReason? {
         var blocked = false
         while !blocked, !socket.isHandshaking {
-            if output.isEmpty, !outbox.isIdle { refill() }
-            if output.isEmpty { break }
-            if window.bytes != exchange(&socketWindowBytes, with: window.bytes) {
-                // Where the kernel lacks this option, heartbeats wait behind its buffer.
-                try? socket.limitUnsentBytes(to: window.bytes)
+            if output.isEmpty, !outbox.isIdle {
+                // Whatever its limit, the kernel would still fill its last buffer of 64 KiB.
+                blocked = socket.unsentBytes >= window.bytes
+                if !blocked { refill() }
+                if !blocked, interest != .readable {
+                    loadedUntil = now + ServerLimits.unacknowledgedMilliseconds.lowerBound
+                }
             }
+            if output.isEmpty { break }
             switch socket.send(from: &output) {
             case .moved(let count): window.record(sent: count, now: now)
             case .blocked, .ended: blocked = true
             case .failed: return .closed
             }
+            if window.bytes != exchange(&socketWindowBytes, with: window.bytes) {
+                // Where the kernel lacks this option, heartbeats wait behind its buffer.
+                try? socket.limitUnsentBytes(to: window.bytes)
+            }
+        }
+        if exchange(&isLoaded, with: now < loadedUntil) != isLoaded {
+            try? PeerSockets.tune(socket, handshakeMilliseconds: establishedAt - dialledAt, isLoaded: isLoaded)
         }
         let wanted = Interest(reads: true, writes: blocked)
         if wanted != interest {
@@ -200,9 +213,13 @@ enum PeerSockets {
     /// soon as the machine is back.
     /// - Parameter handshakeMilliseconds: what three or four round trips took. A slow link needs several of them to
     ///   repeat a lost packet, and a large message would have to start again on a new connection.
-    static func tune(_ socket: borrowing StreamSocket, handshakeMilliseconds: UInt64 = 0) throws(SystemError) {
+    /// - Parameter isLoaded: whether the link is full, and still takes data. It may then lose packets for seconds on end,
+    ///   which the kernel's timeout does not tell from silence.
+    static func tune(_ socket: borrowing StreamSocket, handshakeMilliseconds: UInt64 = 0, isLoaded: Bool = false)
+        throws(SystemError)
+    {
         let range = ServerLimits.unacknowledgedMilliseconds
-        let timeout = min(range.lowerBound + 4 * handshakeMilliseconds, range.upperBound)
+        let timeout = isLoaded ? range.upperBound : min(range.lowerBound + 4 * handshakeMilliseconds, range.upperBound)
         try socket.setKeepAlive(
             idleSeconds: 2, intervalSeconds: 1, probesMax: 3, userTimeoutMilliseconds: Int32(timeout))
     }

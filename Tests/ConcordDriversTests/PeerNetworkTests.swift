@@ -22,6 +22,24 @@ import Testing
         }
     }
 
+    @Test(arguments: [(2, "m1:1"), (2, "m1:2"), (1, "m1:2")] as [(UInt64, String)])
+    func `a second run is refused unseen while the first answers`(boot: UInt64, address: String) throws {
+        let pair = try PeerPair()
+        #expect(try pair.connect())
+        pair.now = ServerLimits.answeringMilliseconds - 1
+        try pair.startRun(boot: boot, address: address)
+        #expect(try !pair.connect() && pair.acceptor.events.isEmpty)
+    }
+
+    @Test(arguments: [true, false])
+    func `a run is admitted at its first dial if the last one has ended or is silent`(hasEnded: Bool) throws {
+        let pair = try PeerPair()
+        #expect(try pair.connect())
+        try pair.startRun(boot: 2, address: "m1:2")
+        if hasEnded { pair.earlier = nil } else { pair.now = ServerLimits.answeringMilliseconds }
+        #expect(try pair.connect())
+    }
+
     @Test func `a member does not dial its own address`() throws {
         let network = try PeerPair().dialer
         network.setTargets(["m1:1"], now: 0)

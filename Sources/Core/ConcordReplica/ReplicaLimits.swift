@@ -116,7 +116,7 @@ package enum ReplicaLimits {
     /// The feature level that introduces the `memberMet` message.
     package static let memberMetFeatureLevel: UInt16 = 3
     /// The feature level that introduces the `recollection` message.
-    static let recollectionsFeatureLevel: UInt16 = 5
+    package static let recollectionsFeatureLevel: UInt16 = 5
     /// The maximum number of leases in one keep-alive request.
     package static let leasesPerKeepAliveMax = 10_000
     /// How long a member gathers the renewals of agents. A round costs the leader several times as much as a renewal.

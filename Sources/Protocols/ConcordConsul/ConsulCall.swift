@@ -40,19 +40,21 @@ final class ConsulCall {
         self.target = target
         self.exchange = exchange
         var bearer = BearerReader()
-        let token = [target["token"]?[...], request.headers.first("x-consul-token")].compactMap { $0 }.first {
-            !$0.isEmpty
-        }
         // An agent's callers get neither its certificate nor the rights of Consul's port.
         let certificate = machine == nil ? exchange.channel.certificate : .anonymous
         let isOnOwnPort = machine == nil && !route.action.isAboutMachines
         principal =
-            token.map(TokenText.principal) ?? bearer.principal(of: request)
+            ConsulCall.token(of: request, target) ?? bearer.principal(of: request)
             ?? (isOnOwnPort ? frontEnd.gateway.caller(certificate, onPort: "consul") : certificate)
         frontEnd.callsCount += 1
     }
 
     deinit { frontEnd.callsCount -= 1 }
+
+    static func token(of request: HTTPRequest, _ target: ConsulTarget) -> Principal? {
+        let shown = [target["token"]?[...], request.headers.first("x-consul-token")].compactMap { $0 }
+        return shown.first { !$0.isEmpty }.map(TokenText.principal)
+    }
 
     var gateway: Gateway { frontEnd.gateway }
     var settings: ConsulSettings { frontEnd.settings }
@@ -81,6 +83,7 @@ final class ConsulCall {
     var allowsStale: Bool { target.has("stale") && !gateway.member.access.isCatchingUp }
 
     func start() {
+        gateway.attribute(exchange.channel, to: principal)
         gateway.count(on: exchange.channel) { (principal, subject) }
         attempt { () throws(ConsulReply) in
             try admit()
@@ -277,7 +280,10 @@ final class ConsulCall {
     /// A read can be refused if there is no memory for its response.
     func respond(read reply: ConsulReply, index: UInt64? = nil) {
         gateway.dropSlowReaders()
-        guard reply.response.body.count <= OverloadLimits.smallBytes || !gateway.exceedsResponseBytes else {
+        guard
+            reply.response.body.count <= OverloadLimits.smallBytes
+                || !gateway.exceedsResponseBytes(for: exchange.channel)
+        else {
             gateway.metrics.countRefusal(.responseBytes)
             return respond(.overloaded)
         }

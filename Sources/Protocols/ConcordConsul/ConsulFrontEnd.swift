@@ -1,6 +1,7 @@
 package import ConcordAPI
 package import ConcordGateway
 package import ConcordHTTP
+package import ConcordModel
 package import ConcordReplica
 package import ConcordState
 
@@ -48,6 +49,10 @@ extension ConsulFrontEnd: HTTPService {
 
     package func kind(ofRoute route: Int) -> RouteKind {
         route < Route.all.count && Route.all[route].action == .renewSession ? .renewal : .ordinary
+    }
+
+    package func token(of request: HTTPRequest) -> Principal? {
+        (try? ConsulTarget(path: request.path, query: request.query)).flatMap { ConsulCall.token(of: request, $0) }
     }
 
     package func serve(_ request: HTTPRequest, route: Int, _ exchange: HTTPExchange) {

@@ -64,6 +64,7 @@ final class QueryHub {
     }
 
     private let gateway: Gateway
+    private let places: MemberPool
     private let jobs: JobQueue
     private let settings: ConsulSettings
     private var views: [Key: View] = [:]
@@ -89,6 +90,9 @@ final class QueryHub {
         self.jobs = jobs
         self.settings = settings
         index = RangeIndex(gateway)
+        places = gateway.pools.add(
+            "places for Consul's blocking queries", .waits, limit: ConsulCallLimits.blockedMax,
+            bytesEach: OverloadLimits.waitBytes)
     }
 
     var nextDeadline: UInt64 {
@@ -284,7 +288,7 @@ final class QueryHub {
         if isOld, mustFail(call) {
             call.respond(.noLeader)
         } else if isOld, gateway.now < call.waitsUntil, !isStopping, answer.reply.status < 405 {
-            guard blockedCount >= ConsulCallLimits.blockedMax, !call.exchange.isBlocked else { return false }
+            if call.exchange.isBlocked || gateway.admits(1, of: places, on: call.exchange.channel) { return false }
             gateway.metrics.countRefusal(.waits)
             call.respond(.overloaded)
         } else {
@@ -303,9 +307,12 @@ final class QueryHub {
         let id = ObjectIdentifier(call)
         view.blocked[id] = (lastSerial, call)
         blockedCount += 1
+        let share = call.exchange.channel.share
+        share.take(1, of: places)
         nextSweep = min(nextSweep, max(call.waitsUntil, gateway.now + ConsulCallLimits.sweepMilliseconds))
         call.exchange.isBlocked = true
         call.exchange.onClose = { [unowned self, weak view] in
+            share.giveBack(places)
             if view?.blocked.removeValue(forKey: id) != nil { blockedCount -= 1 }
         }
     }
@@ -316,6 +323,7 @@ final class QueryHub {
         guard !chosen.isEmpty else { return }
         for (_, call) in chosen {
             view.blocked[ObjectIdentifier(call)] = nil
+            call.exchange.channel.share.giveBack(places)
             view.pending.append(call)
         }
         blockedCount -= chosen.count

@@ -50,6 +50,9 @@ final class EtcdCall {
     var responseWait = ResponseWait.none
     private let ledgers: (own: CallLedger, all: CallLedger)
     private var requestBytes = 0
+    /// The pools that the call is charged to. Most calls are small and alone, and are spared that work.
+    private var chargedCalls: MemberPool?
+    private var chargedBytes: MemberPool?
 
     init(_ method: EtcdMethod, as principal: Principal, requiresLeader: Bool, on connection: any EtcdConnection) {
         frontEnd = connection.frontEnd
@@ -63,18 +66,26 @@ final class EtcdCall {
         ledgers = (connection.ledger, frontEnd.ledger)
         ledgers.own.callsCount += 1
         ledgers.all.callsCount += 1
+        gateway.attribute(channel, to: principal, asEtcd: true)
+        guard ledgers.own.callsCount > CallLimits.includedCallsMax else { return }
+        chargedCalls = frontEnd.calls
+        channel.share.take(1, of: frontEnd.calls)
     }
 
     deinit {
         ledgers.own.callsCount -= 1
         ledgers.all.callsCount -= 1
         ledgers.all.requestBytes -= requestBytes
+        if let chargedCalls { channel.share.take(-1, of: chargedCalls) }
+        if let chargedBytes { channel.share.take(-requestBytes, of: chargedBytes) }
     }
 
     var gateway: Gateway { frontEnd.gateway }
     var isOpen: Bool { status == nil }
     /// Whether a stream must wait until its client has read more.
-    var isFull: Bool { outbox.heldBytes >= (gateway.exceedsResponseBytes ? 1 : frontEnd.settings.budgets.streamBytes) }
+    var isFull: Bool {
+        outbox.heldBytes >= (gateway.exceedsResponseBytes(for: channel) ? 1 : frontEnd.settings.budgets.streamBytes)
+    }
 
     /// - Parameter text: the value of `grpc-timeout`, which is up to eight digits and a unit. Any other is ignored.
     func setTimeout(_ text: ArraySlice<UInt8>) {
@@ -96,16 +107,25 @@ final class EtcdCall {
     /// Charges the call with a request, instead of its earlier ones.
     /// - Returns: the limit that this exceeds.
     func hold(requestBytes count: Int) -> OverloadReason? {
+        if let pool = chargedBytes.take() { channel.share.take(-requestBytes, of: pool) }
         ledgers.all.requestBytes += count - requestBytes
         requestBytes = count
-        // Beyond the member's limit, a connection still gets its share, so that others cannot lock it out.
-        let (own, all) = (ledgers.own.callsCount, ledgers.all.callsCount)
-        let ownMax =
-            all <= CallLimits.callsMax
-            ? CallLimits.callsPerConnectionMax : CallLimits.callsMax / 2 / max(frontEnd.connectionsCount, 10)
-        guard own <= ownMax, all <= 2 * CallLimits.callsMax else { return .waits }
+        guard count > OverloadLimits.smallBytes else { return nil }
+        let pool = gateway.pools.requests
+        chargedBytes = pool
+        channel.share.take(count, of: pool)
         let total = ledgers.all.requestBytes + gateway.buffered.requests
-        return count > OverloadLimits.smallBytes && total > gateway.limits.requestBytesMax ? .requestBytes : nil
+        return gateway.allows(total, in: pool, limit: pool.limit, on: channel) ? nil : .requestBytes
+    }
+
+    /// Whether there is room for this call, which is new.
+    var hasPlace: Bool {
+        guard let pool = chargedCalls else { return true }
+        // A connection with few calls may go further, so that others of the same user cannot lock it out.
+        let own = ledgers.own.callsCount
+        let hasFew = own <= CallLimits.callsMax / 2 / max(frontEnd.connectionsCount, 10)
+        return own <= CallLimits.callsPerConnectionMax
+            && gateway.admits(0, of: pool, limit: hasFew ? pool.limit : CallLimits.callsMax, on: channel)
     }
 
     // MARK: Waiting
@@ -242,7 +262,7 @@ final class EtcdCall {
     /// Whether the client has left its response unread for too long.
     var isStalled: Bool {
         guard !outbox.isEmpty else { return false }
-        let isCostly = gateway.exceedsResponseBytes && outbox.heldBytes > OverloadLimits.smallBytes
+        let isCostly = gateway.exceedsResponseBytes(for: channel) && outbox.heldBytes > OverloadLimits.smallBytes
         let short = gateway.isOutOfMemory ? CallLimits.shortSweepMilliseconds : OverloadLimits.slowReaderMilliseconds
         return gateway.now >= activeAt + (isCostly ? short : CallLimits.unreadMilliseconds)
     }

@@ -2,7 +2,7 @@ internal import ConcordBytes
 package import ConcordGateway
 package import ConcordHTTP
 internal import ConcordHTTP2
-internal import ConcordModel
+package import ConcordModel
 internal import ConcordRaft
 package import ConcordReplica
 package import ConcordState
@@ -17,6 +17,7 @@ package final class EtcdFrontEnd: FrontEnd {
     let metrics = RequestMetrics(routesCount: EtcdMethod.allCases.count)
     /// What the calls of all connections hold.
     let ledger = CallLedger()
+    let calls: MemberPool
     let barriers: BarrierQueue
     let watches: EtcdWatchHub
     let reads: JobQueue
@@ -53,6 +54,8 @@ package final class EtcdFrontEnd: FrontEnd {
     package init(settings: EtcdSettings, _ gateway: Gateway) {
         self.settings = settings
         self.gateway = gateway
+        calls = gateway.pools.add(
+            "places for etcd's calls", .waits, limit: 2 * CallLimits.callsMax, bytesEach: OverloadLimits.waitBytes)
         barriers = BarrierQueue(gateway)
         watches = EtcdWatchHub(gateway, settings)
         reads = JobQueue(gateway)
@@ -106,6 +109,13 @@ package final class EtcdFrontEnd: FrontEnd {
 
     /// Whether a request is one for etcd's gateway.
     package static func claims(_ request: HTTPRequest) -> Bool { GatewayConnection.claims(request) }
+
+    /// Returns who sends a request for etcd's gateway.
+    package func caller(of request: HTTPRequest, on channel: Channel) -> Principal {
+        var credentials = CredentialReader()
+        let token = request.headers.first("grpc-metadata-token") ?? request.headers.first("authorization")
+        return credentials.principal(showing: token, on: channel, gateway)
+    }
 
     /// Every call, for tests that must leave none out.
     package static let methods = EtcdMethod.allCases.map {

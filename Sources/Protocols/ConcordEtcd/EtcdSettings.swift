@@ -37,6 +37,8 @@ enum CallLimits {
     /// jetcd opens a stream for each watch. A call counts until its work has ended, even if its stream was reset.
     static let callsPerConnectionMax = 10_000
     static let callsMax = 100_000
+    /// The memory of this many calls is a part of their connection's.
+    static let includedCallsMax = 8
     static let watchesMax = 200_000
     static let headerBytesMax = 16 << 10
     /// As in etcd, a message may exceed `etcd_request_bytes_max` by this much before it is refused unread.

@@ -20,7 +20,7 @@ final class ResponseQueue {
 
     private let gateway: Gateway
     /// The connections whose `waiting` is not empty.
-    private var connections: [CallLedger] = []
+    private var connections: [(ledger: CallLedger, channel: Channel)] = []
     private weak var served: EtcdCall?
 
     init(_ gateway: Gateway) { self.gateway = gateway }
@@ -32,17 +32,19 @@ final class ResponseQueue {
     }
 
     /// One connection may take half of the memory for responses.
-    private func hasRoom(_ connection: CallLedger) -> Bool {
-        !gateway.exceedsResponseBytes && connection.responseBytes <= gateway.limits.responseBytesMax / 2
+    private func hasRoom(_ connection: CallLedger, _ channel: Channel) -> Bool {
+        !gateway.exceedsResponseBytes(for: channel) && connection.responseBytes <= gateway.limits.responseBytesMax / 2
     }
 
     /// Returns whether a call may send a large response now. Otherwise `again` runs in the call's turn.
     func admits(_ call: EtcdCall, else again: @escaping (StateMachine) -> Void) -> Bool {
         if case .served = call.responseWait { return true }
-        guard call.isOpen, let connection = call.connection?.ledger, !hasRoom(connection) else { return true }
+        guard call.isOpen, let connection = call.connection?.ledger, !hasRoom(connection, call.channel) else {
+            return true
+        }
         gateway.metrics.countRefusal(.responseBytes)
         call.responseWait = .queued(since: gateway.now, again)
-        if connection.waiting.isEmpty { connections.append(connection) }
+        if connection.waiting.isEmpty { connections.append((connection, call.channel)) }
         if connection.waiting.count >= 2 * CallLimits.callsPerConnectionMax {
             connection.waiting.removeAll { $0.call?.isOpen != true }
         }
@@ -53,7 +55,7 @@ final class ResponseQueue {
     /// Serves one read a turn, because its response is accounted for only when its connection has run.
     func serve() {
         guard !connections.isEmpty, let position = next else { return }
-        let connection = connections.remove(at: position)
+        let (connection, channel) = connections.remove(at: position)
         while let place = connection.waiting.popFirst() {
             guard let call = place.call, case .queued(_, let again) = call.responseWait else { continue }
             call.responseWait = .served
@@ -61,6 +63,6 @@ final class ResponseQueue {
             call.withState(again)
             break
         }
-        if connection.waiting.isEmpty { connection.waiting = [] } else { connections.append(connection) }
+        if connection.waiting.isEmpty { connection.waiting = [] } else { connections.append((connection, channel)) }
     }
 }

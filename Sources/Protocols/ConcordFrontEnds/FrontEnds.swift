@@ -41,7 +41,8 @@ package struct FrontEnds {
         served = [http]
         if settings.servesEtcd {
             http.guest = HTTPGuest(
-                etcd, largeBodyPaths: EtcdFrontEnd.largeBodyPaths, claims: EtcdFrontEnd.claims, serve: etcd.serve)
+                etcd, largeBodyPaths: EtcdFrontEnd.largeBodyPaths, claims: EtcdFrontEnd.claims, caller: etcd.caller,
+                serve: etcd.serve)
             served.append(etcd)
         }
         if settings.servesZooKeeper { served.append(zooKeeper) }

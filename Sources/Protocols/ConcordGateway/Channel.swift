@@ -30,7 +30,8 @@ package final class Channel {
     package let key: UInt64
     /// A small number that no other open channel has, for a `SlotTable`.
     package let slot: Int
-    package let origin: Origin
+    package internal(set) var origin: Origin
+    package let share = ChannelShare()
     package var input = ByteQueue()
     package var output = ByteQueue()
     package var stage = Stage.open

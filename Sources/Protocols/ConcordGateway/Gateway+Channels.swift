@@ -4,12 +4,15 @@ import ConcordBytes
 
 extension Gateway {
     /// - Parameter key: the port's name for the connection.
-    package func open(_ frontEnd: any FrontEnd, key: UInt64, from origin: Channel.Origin, queues: ChannelQueues)
-        -> Channel
-    {
+    /// - Parameter places: the port's connections, if it limits them.
+    package func open(
+        _ frontEnd: any FrontEnd, key: UInt64, from origin: Channel.Origin, queues: ChannelQueues,
+        among places: MemberPool? = nil
+    ) -> Channel {
         let slot = channelSlots.allocate()
         let channel = Channel(key: key, slot: slot, origin: origin, frontEnd: frontEnd, queues: queues, now: now)
         channels.insert(channel, at: slot)
+        beginShare(of: channel, among: places)
         frontEnd.open(channel)
         return channel
     }
@@ -23,6 +26,7 @@ extension Gateway {
         // The work queues may still refer to the channel.
         channel.discardBuffers()
         markDirty(channel)
+        if channel.share.places == nil { endShare(of: channel) }
         channels.remove(at: channel.slot)
         channelSlots.release(channel.slot)
     }
@@ -67,7 +71,9 @@ extension Gateway {
     package func didSend(on channel: Channel) {
         // Some responses cannot be refused, such as that of a write that has happened. At twice the limit, a client
         // that does not take one at once is disconnected.
-        if isOutOfMemory, channel.unsentBytes > OverloadLimits.smallBytes { return dropSlowReader(channel) }
+        if isOutOfMemory, channel.unsentBytes > OverloadLimits.smallBytes, exceedsResponseBytes(for: channel) {
+            return dropSlowReader(channel)
+        }
         channel.unreadSince = channel.output.isEmpty ? nil : channel.unreadSince ?? now
         if channel.unsentBytes > channel.output.count { channel.refillOutput() }
         channel.frontEnd.didSend(on: channel)
@@ -88,6 +94,7 @@ extension Gateway {
         }
         buffered.requests += held.requests - channel.accounted.requests
         buffered.responses += held.responses - channel.accounted.responses
+        if chargesBuffers { charge(channel, from: channel.accounted, to: held) }
         channel.accounted = held
     }
 
@@ -100,10 +107,17 @@ extension Gateway {
         case urgent = 6
     }
 
-    package func exceedsRequestBytes(share: RequestShare = .ordinary) -> Bool {
-        buffered.requests > limits.requestBytesMax * share.rawValue / 4
+    package func exceedsRequestBytes(for channel: Channel, share: RequestShare = .ordinary) -> Bool {
+        let limit = limits.requestBytesMax * share.rawValue / 4
+        return buffered.requests > limit && !allows(buffered.requests, in: pools.requests, limit: limit, on: channel)
     }
 
+    package func exceedsResponseBytes(for channel: Channel) -> Bool {
+        exceedsResponseBytes
+            && !allows(buffered.responses, in: pools.responses, limit: limits.responseBytesMax, on: channel)
+    }
+
+    /// Whether the budget is used up, so that heavy users get no more.
     package var exceedsResponseBytes: Bool { buffered.responses > limits.responseBytesMax }
 
     /// Whether the ports must send before any further response is written.
@@ -114,7 +128,7 @@ extension Gateway {
         close(channel, because: "the buffers of all connections are full, and this client reads or sends too slowly")
     }
 
-    /// Closes the channels that have been behind the longest, until the rest fit.
+    /// Closes the channels of heavy users that have been behind the longest, until the rest fit.
     /// Call this before refusing a response, or readers that stay just below the limit could keep all others out.
     package func dropSlowReaders() {
         guard exceedsResponseBytes, now >= nextSlowReaderScan else { return }
@@ -122,7 +136,8 @@ extension Gateway {
         let slow = channels.elements.filter {
             !$0.isDownloading && ($0.unreadSince ?? now) + OverloadLimits.slowReaderMilliseconds <= now
         }
-        for channel in slow.sorted(by: { $0.unreadSince ?? 0 < $1.unreadSince ?? 0 }) where exceedsResponseBytes {
+        for channel in slow.sorted(by: { $0.unreadSince ?? 0 < $1.unreadSince ?? 0 })
+        where exceedsResponseBytes(for: channel) {
             dropSlowReader(channel)
         }
     }

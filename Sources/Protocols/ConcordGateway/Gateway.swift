@@ -25,7 +25,12 @@ package final class Gateway {
     }
 
     package let environment: Environment
-    package var limits = OverloadLimits()
+    package var limits = OverloadLimits() {
+        didSet { pools.follow(limits) }
+    }
+    package let pools = MemberPools()
+    /// What the member's owner knows of its connections to peers, for the doctor.
+    package var peerTroubles: [PeerTrouble] = []
     package var member: MemberView
     /// The start of this turn, in milliseconds on the monotonic clock and on the wall clock.
     package private(set) var now: UInt64
@@ -50,8 +55,10 @@ package final class Gateway {
     var channels = SlotTable<Channel>()
     var channelSlots = SlotAllocator()
     package internal(set) var buffered = BufferedBytes()
+    /// Whether buffers are charged to their users. Until a budget first runs short, requests are spared that work.
+    var chargesBuffers = false
     private var rates = TokenRates()
-    private var callers = KnownCallers()
+    var callers = KnownCallers()
     private var frontEnds: [any FrontEnd] = []
     /// Whether every front end `isIdle`, so that a turn need not call them.
     package private(set) var areFrontEndsIdle = false

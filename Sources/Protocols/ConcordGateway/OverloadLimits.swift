@@ -11,6 +11,20 @@ package struct OverloadLimits: Sendable {
     package var requestBytesMax = 128 << 20
     /// The total size of unsent responses, beyond which large reads are refused and watches pause.
     package var responseBytesMax = 256 << 20
+    /// How many connections may wait for changes. The rest of them, and of the replica's table, is for other requests.
+    package var waitsMax = 8000
+    /// The memory of all connections and their watches. It binds only a member with a memory limit.
+    package var connectionBytesMax = Int.max / 4
+
+    /// What a connection counts towards that, with its socket in the kernel, and what TLS and HTTP/2 add.
+    package static let connectionBytes = 8 << 10
+    package static let tlsBytes = 32 << 10
+    package static let http2Bytes = 32 << 10
+    /// The same for a waiting request or an open call, and for a watch without its path.
+    package static let waitBytes = 2048
+    package static let watchBytes = 512
+    /// An administrator may always hold one part in this many of a pool.
+    static let administratorsShare = 64
 
     /// The time budget of one step of an event loop turn. Remaining work is deferred to the next turn.
     package static let turnNanoseconds: UInt64 = 2_000_000
@@ -76,6 +90,7 @@ package struct OverloadLimits: Sendable {
     /// Lowers the budgets for a member with a memory limit. Responses may take twice theirs for a moment.
     package mutating func fit(intoMemory bytes: Int) {
         let usual = OverloadLimits()
+        connectionBytesMax = bytes / 4
         requestBytesMax = min(usual.requestBytesMax, max(bytes / 16, 8 << 20))
         responseBytesMax = min(usual.responseBytesMax, max(bytes / 12, 8 << 20))
         admittedBytesMax = min(usual.admittedBytesMax, max(bytes / 64, 2 << 20))

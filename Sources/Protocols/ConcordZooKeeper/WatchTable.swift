@@ -1,4 +1,5 @@
 import ConcordBytes
+import ConcordGateway
 import ConcordModel
 
 /// The watches that one connection has on one path.
@@ -34,8 +35,17 @@ struct WatchTable {
     private var tables = [ShardedDictionary<Set<UInt64>>](repeating: ShardedDictionary(), count: 4)
     private var byConnection: [UInt64: ShardedDictionary<WatchModes>] = [:]
     private var abandoned: [UInt64] = []
-    private var bytes = 0
+    /// The shares of the connections in `byConnection`.
+    private var shares: [UInt64: ChannelShare] = [:]
+    private let gateway: Gateway
+    private let bytes: MemberPool
     private(set) var count = 0
+
+    init(_ gateway: Gateway) {
+        self.gateway = gateway
+        bytes = gateway.pools.add(
+            "memory for ZooKeeper's watches", .waits, limit: ZooKeeperLimits.watchedBytesMax, bytesEach: 1)
+    }
 
     var hasAbandoned: Bool { !abandoned.isEmpty }
     var connectionsCount: Int { byConnection.count }
@@ -44,15 +54,17 @@ struct WatchTable {
     func modes(on key: Key, of connection: UInt64) -> WatchModes { byConnection[connection]?[key] ?? [] }
 
     /// Adds a watch of a single mode.
-    mutating func add(_ mode: WatchModes, on key: Key, for connection: UInt64) throws(ZooKeeperError) {
+    mutating func add(_ mode: WatchModes, on key: Key, for client: ZooKeeperConnection) throws(ZooKeeperError) {
+        let connection = client.id
         let present = modes(on: key, of: connection)
         guard !present.contains(mode) else { return }
-        guard bytes + WatchTable.size(key) <= ZooKeeperLimits.watchedBytesMax else { throw .quotaExceeded }
+        guard gateway.admits(WatchTable.size(key), of: bytes, on: client.channel) else { throw .quotaExceeded }
         byConnection[connection, default: ShardedDictionary()][key] = present.union(mode)
         let index = mode.rawValue.trailingZeroBitCount
         if tables[index][key]?.insert(connection) == nil { tables[index][key] = [connection] }
         count += 1
-        bytes += WatchTable.size(key)
+        shares[connection] = client.channel.share
+        client.channel.share.take(WatchTable.size(key), of: bytes)
     }
 
     mutating func remove(_ modes: WatchModes, on key: Key, for connection: UInt64) {
@@ -61,10 +73,12 @@ struct WatchTable {
             tables[index][key]?.remove(connection)
             if tables[index][key]?.isEmpty == true { tables[index][key] = nil }
             count -= 1
-            bytes -= WatchTable.size(key)
+            shares[connection]?.take(-WatchTable.size(key), of: bytes)
         }
         byConnection[connection]?[key] = present.isSubset(of: modes) ? nil : present.subtracting(modes)
-        if byConnection[connection]?.isEmpty == true { byConnection[connection] = nil }
+        guard byConnection[connection]?.isEmpty == true else { return }
+        byConnection[connection] = nil
+        shares[connection] = nil
     }
 
     /// Removes the watches of a closed connection: a few at once, and the rest in later turns.

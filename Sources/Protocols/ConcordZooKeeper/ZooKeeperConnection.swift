@@ -136,10 +136,10 @@ final class ZooKeeperConnection {
     /// Whether a request may be waiting for the output to drain.
     var hasWaitingRequests: Bool { !queue.isEmpty && !isWaiting && !isParked }
 
-    func hasRoomForRequests(isMemoryShort: Bool) -> Bool {
+    func hasRoomForRequests(in gateway: Gateway) -> Bool {
         // Until it has a session, a client gets one request's worth of memory.
         guard attachment != nil else { return !hasGreeted || channel.input.count <= ZooKeeperLimits.greetingBytesMax }
-        guard !isMemoryShort || queue.isEmpty else {
+        guard queue.isEmpty || !gateway.exceedsRequestBytes(for: channel) else {
             return channel.held.requests < OverloadLimits.smallBytes
         }
         return queue.count < ZooKeeperLimits.queuedRequestsMax

@@ -21,6 +21,7 @@ extension ZooKeeperFrontEnd {
     /// Runs after the read barrier of the connect request, so that a token that was just created counts.
     func identify(_ connection: ZooKeeperConnection, _ state: StateMachine) {
         connection.owner = owner(of: connection.channel)
+        gateway.attribute(connection.channel, to: connection.channel.certificate)
         guard let subject = connection.channel.subject, subject.count <= ZooKeeperLimits.credentialsBytesMax,
             state.featureLevel >= ZNodeLimits.extensionsFeatureLevel
         else { return }
@@ -70,6 +71,7 @@ extension ZooKeeperFrontEnd {
     private func adopt(_ token: Principal?, on connection: ZooKeeperConnection, _ state: StateMachine) -> Bool {
         guard let token else { return true }
         connection.token = token
+        gateway.attribute(connection.channel, to: token)
         return caller(connection, state).isVerified
     }
 }

@@ -75,7 +75,7 @@ extension ZooKeeperFrontEnd {
             // A read that fails is answered at once.
             let key = Key(znodePath: path)
             guard (try? ZNodeReader.node(key, for: code, as: caller, in: state)) != nil else { return false }
-            if setsWatch, (try? watches.add(.children, on: key, for: connection.id)) == nil {
+            if setsWatch, (try? watches.add(.children, on: key, for: connection)) == nil {
                 request = .refused(.quotaExceeded, closes: false)
             }
         }
@@ -121,7 +121,7 @@ extension ZooKeeperFrontEnd {
                 deny(.addWatch, path, .noAuth, connection)
                 throw .noAuth
             }
-            try watches.add(mode, on: key, for: connection.id)
+            try watches.add(mode, on: key, for: connection)
             writer.writeInt(0)
         case .findWatches(let path, let modes, let removes):
             let key = Key(znodePath: path)
@@ -154,10 +154,10 @@ extension ZooKeeperFrontEnd {
         do {
             try reader.answer(request, from: state, into: &writer)
         } catch {
-            if error == .noNode, code == .exists { try watches.add(mode, on: key, for: connection.id) }
+            if error == .noNode, code == .exists { try watches.add(mode, on: key, for: connection) }
             throw error
         }
-        try watches.add(mode, on: key, for: connection.id)
+        try watches.add(mode, on: key, for: connection)
     }
 }
 

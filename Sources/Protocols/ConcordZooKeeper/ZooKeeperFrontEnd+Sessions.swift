@@ -56,6 +56,7 @@ extension ZooKeeperFrontEnd {
     )
         -> String?
     {
+        if connection.channel.origin.excess != nil { return "there are too many connections" }
         if connection.channel.lacksTLS { return "this port requires TLS" }
         if gateway.member.awaitsFirstToken { return "the cluster has no token yet; run 'concord token init'" }
         if state.featureLevel < ZNodeLimits.featureLevel { return "the cluster's feature level has no sessions" }
@@ -83,6 +84,9 @@ extension ZooKeeperFrontEnd {
         if connection.token != nil, !caller(connection, state).isVerified {
             deny(.auth, [], .authFailed, connection)
             report(connection, "the client's token is no longer valid")
+        } else if let reason = connection.channel.origin.excess {
+            gateway.metrics.countRefusal(reason)
+            report(connection, "there are too many connections")
         } else if !connection.isExpired, let attachment = connection.attachment, state.refusal(of: attachment) == nil {
             return true
         }
@@ -96,7 +100,9 @@ extension ZooKeeperFrontEnd {
         // A few notifications that wait to be copied must not count as a full channel.
         connection.channel.refillOutput()
         // A client that keeps up gets its replies even while slow readers have used up the memory for responses.
-        guard !connection.channel.isFull, connection.channel.output.isEmpty || !gateway.exceedsResponseBytes else {
+        guard !connection.channel.isFull,
+            connection.channel.output.isEmpty || !gateway.exceedsResponseBytes(for: connection.channel)
+        else {
             return false
         }
         if connection.isSessionFresh(now: now) { return true }

@@ -76,7 +76,7 @@ extension ZooKeeperFrontEnd {
                 }
             if let missed {
                 send(missed, key, at: state.revision, to: connection)
-            } else if (try? watches.add(mode, on: key, for: connection.id)) == nil {
+            } else if (try? watches.add(mode, on: key, for: connection)) == nil {
                 // Clients ignore an error in this reply, and would wait for ever.
                 refuse(connection, "this member has too many watches")
             }
@@ -99,7 +99,9 @@ extension ZooKeeperFrontEnd {
 
     private func send(_ type: Announcement.Kind, _ key: Key, at revision: Revision, to connection: ZooKeeperConnection)
     {
-        if gateway.exceedsResponseBytes, connection.unsentBytes > ZooKeeperLimits.slowOutputBytes {
+        if gateway.exceedsResponseBytes(for: connection.channel),
+            connection.unsentBytes > ZooKeeperLimits.slowOutputBytes
+        {
             return gateway.dropSlowReader(connection.channel)
         }
         var writer = ByteWriter(capacity: key.bytes.count + 33)

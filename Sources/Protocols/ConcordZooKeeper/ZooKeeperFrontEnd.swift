@@ -29,7 +29,7 @@ package final class ZooKeeperFrontEnd: FrontEnd {
     private(set) var connectionsBySlot = SlotTable<ZooKeeperConnection>()
     private var lastID: UInt64 = 0
     var submissions = SlotTable<Submission>()
-    var watches = WatchTable()
+    var watches: WatchTable
     /// No request is served while there are any.
     let changes: ChangeQueue
     /// What is left to send of the last change that was taken from `changes`, which is not empty until then.
@@ -56,6 +56,7 @@ package final class ZooKeeperFrontEnd: FrontEnd {
         self.gateway = gateway
         startedAt = gateway.now
         changes = ChangeQueue(gateway)
+        watches = WatchTable(gateway)
     }
 
     package var connectionsCount: Int { connections.count }
@@ -104,7 +105,7 @@ package final class ZooKeeperFrontEnd: FrontEnd {
         connection.sentBytes = channel.sentBytes
         // Input that waits for its turn to be parsed is bounded by one read.
         let isUnparsed = connection.isRunnable && !channel.input.isEmpty
-        channel.wantsInput = !isUnparsed && connection.hasRoomForRequests(isMemoryShort: gateway.exceedsRequestBytes())
+        channel.wantsInput = !isUnparsed && connection.hasRoomForRequests(in: gateway)
     }
 
     /// The session lives on.
@@ -208,7 +209,9 @@ package final class ZooKeeperFrontEnd: FrontEnd {
         defer { gateway.markDirty(connection.channel) }
         // Parsing goes on during a burst of notifications, because it is what renews a session.
         parse(connection, state)
-        if connection.channel.input.count > OverloadLimits.smallBytes, gateway.exceedsRequestBytes(share: .unfinished) {
+        if connection.channel.input.count > OverloadLimits.smallBytes,
+            gateway.exceedsRequestBytes(for: connection.channel, share: .unfinished)
+        {
             return gateway.dropSlowReader(connection.channel)
         }
         guard changes.isEmpty else { return park(connection) }
@@ -228,7 +231,7 @@ package final class ZooKeeperFrontEnd: FrontEnd {
     /// Moves the complete packets from the input to the queue.
     private func parse(_ connection: ZooKeeperConnection, _ state: StateMachine) {
         while connection.channel.input.count >= 4, !isStopping, connection.attachment != nil || !connection.hasGreeted,
-            connection.hasRoomForRequests(isMemoryShort: gateway.exceedsRequestBytes())
+            connection.hasRoomForRequests(in: gateway)
         {
             let length = (0..<4).reduce(0) { $0 << 8 | Int(connection.channel.input[$1]) }
             if !connection.hasGreeted, let word = FourLetterWord(prefix: length) {

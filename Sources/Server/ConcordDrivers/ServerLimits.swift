@@ -38,6 +38,10 @@ package enum ServerLimits {
     package static let connectMilliseconds: UInt64 = 1000
     /// How long a peer may leave data unacknowledged until its connection is closed. The most is for slow links.
     static let unacknowledgedMilliseconds: ClosedRange<UInt64> = 1500...10_000
+    /// A run of a peer counts as answering for this long after its last message. It sends its vitals every second.
+    package static let answeringMilliseconds: UInt64 = 2500
+    /// A trouble with a peer is believed once it has lasted this long, which is more than a redial takes.
+    package static let peerTroubleMilliseconds: UInt64 = 4000
     package static let redialMillisecondsMin: UInt64 = 20
     package static let redialMillisecondsMax: UInt64 = 1000
     /// The maximum number of resolver threads, enough for one per name in all but the largest clusters.
@@ -58,6 +62,10 @@ package enum ServerLimits {
 
     /// The time allowed from accepting a client connection to the end of its TLS handshake.
     static let clientHandshakeMilliseconds: UInt64 = 10_000
+    /// A hello that has waited this long gives way to newer ones. Agents give up after twice as long.
+    package static let lateHelloMilliseconds: UInt64 = 1000
+    /// A handshake that arrives in more pieces than this takes turns with the new ones.
+    static let urgentHandshakeStepsMax = 4
     /// The time that each port may spend on TLS handshakes per turn. One step always runs.
     static let handshakeNanosecondsPerTurn: UInt64 = 1_000_000
     /// How often certificates are read again without a SIGHUP.

@@ -183,7 +183,9 @@ package enum Server {
                 probes: MemberProbes(
                     configuration.probeAllowList, ownPorts: ingress.portNumbers + [peerListener.port],
                     waking: poller.wakeup),
-                join: try joinThread(configuration, identity, tls, waking: poller.wakeup, log: log), member: member)
+                join: try joinThread(configuration, identity, tls, waking: poller.wakeup, log: log),
+                isRenamedJoiner: joins && !configuration.isNameDefault && configuration.name != record.name,
+                member: member)
         }
     }
 

@@ -53,7 +53,8 @@ final class MemoryMember: MemberOwner {
         let etcd = EtcdFrontEnd(settings: EtcdSettings { _, _, _ in [] }, gateway)
         gateway.add(etcd)
         frontEnd.guest = HTTPGuest(
-            etcd, largeBodyPaths: EtcdFrontEnd.largeBodyPaths, claims: EtcdFrontEnd.claims, serve: etcd.serve)
+            etcd, largeBodyPaths: EtcdFrontEnd.largeBodyPaths, claims: EtcdFrontEnd.claims, caller: etcd.caller,
+            serve: etcd.serve)
     }
 
     func connect(isAdmin: Bool = false, isStream: Bool = false) -> Channel {

@@ -6,9 +6,13 @@ import ConcordReplica
 /// Two peer networks on loopback, of which one dials the other. Time stands still at zero, so a dial that backs off is
 /// never repeated.
 final class PeerPair {
-    let dialer: PeerNetwork
+    private(set) var dialer: PeerNetwork
     let acceptor: PeerNetwork
-    private let dialerPoller: Poller
+    /// The time of the acceptor.
+    var now: UInt64 = 0
+    /// The dialer's earlier run, whose connection stays open as long as this is set.
+    var earlier: PeerNetwork?
+    private var dialerPoller: Poller
     private let acceptorPoller: Poller
     private let listener: ListeningSocket
     private let scratch = ScratchBuffer()
@@ -23,6 +27,17 @@ final class PeerPair {
         acceptor = try PeerPair.network(2, acceptorSecrets, acceptorPoller, level: levels[1])
         listener = try ListeningSocket(address, name: "loopback")
         dialer.setTargets(["127.0.0.1:\(try listener.localPort())"], now: 0)
+    }
+
+    /// Replaces the dialer with another run of the same member.
+    func startRun(boot: UInt64, address: String) throws {
+        earlier = dialer
+        dialerPoller = try Poller()
+        dialer = try PeerPair.network(1, ["new"], dialerPoller, level: 1)
+        dialer.credentials.identity.boot = boot
+        dialer.credentials.identity.peerAddress = address
+        dialer.setTargets(["127.0.0.1:\(try listener.localPort())"], now: 0)
+        acceptor.events = []
     }
 
     private static func network(_ id: UInt128, _ secrets: [String], _ poller: Poller, level: UInt16) throws
@@ -44,9 +59,9 @@ final class PeerPair {
         dialer.tick(now: 0)
         try dialerPoller.loop.wait(until: SystemClock.monotonicMilliseconds() + 2, into: &ready)
         for event in ready { dialer.handleOutbound(event, scratch: scratch, now: 0) }
-        if let socket = try listener.accept() { acceptor.accept(socket, now: 0) }
+        if let socket = try listener.accept() { acceptor.accept(socket, now: now) }
         try acceptorPoller.loop.wait(until: 0, into: &ready)
-        for event in ready { acceptor.handleInbound(event, scratch: scratch, now: 0) }
+        for event in ready { acceptor.handleInbound(event, scratch: scratch, now: now) }
         return !ready.isEmpty
     }
 
@@ -64,7 +79,7 @@ final class PeerPair {
     func acceptStranger() throws {
         let stranger = try ConnectionDriver.Client(port: try listener.localPort())
         _ = try listener.descriptor.waitReadable(milliseconds: 10_000)
-        if let socket = try listener.accept() { acceptor.accept(socket, now: 0) }
+        if let socket = try listener.accept() { acceptor.accept(socket, now: now) }
         withExtendedLifetime(stranger) {}
     }
 }

@@ -14,7 +14,8 @@ extension MemberFixture {
             let http = HTTPFrontEnd(endpoints, gateway)
             let settings = EtcdSettings { password, salt, _ in SHA256.digest((salt + password)[...]) }
             let etcd = EtcdFrontEnd(settings: settings, gateway)
-            http.guest = HTTPGuest(etcd, largeBodyPaths: [], claims: EtcdFrontEnd.claims, serve: etcd.serve)
+            http.guest = HTTPGuest(
+                etcd, largeBodyPaths: [], claims: EtcdFrontEnd.claims, caller: etcd.caller, serve: etcd.serve)
             return [http, etcd]
         }
     }

@@ -89,7 +89,7 @@ extension HTTPFrontEnd {
         case .findings:
             let namesTokens = gateway.member.access.denial(of: Right(.auth, .read), to: viewer) == nil
             let findings = gateway.currentReplica().map {
-                Diagnosis($0, wallMilliseconds: gateway.wallMilliseconds, namesTokens: namesTokens).findings
+                Diagnosis($0, gateway, wallMilliseconds: gateway.wallMilliseconds, namesTokens: namesTokens).findings
             }
             reply.content = .json(
                 JSONDocument.encode(DoctorDocument(member: gateway.member.status.name, findings: findings ?? [])))

@@ -2,8 +2,6 @@
 package enum ConnectionLimits {
     /// The connections to one member. Further ones serve only health checks, metrics and keep-alives.
     package static let connectionsMax = 10_000
-    /// How many connections may wait for changes. The rest are reserved for other requests.
-    static let waitingConnectionsMax = 8000
     /// How long a wait keeps its place even if nobody needs it any more. A request that needs no change is answered in
     /// that time, also to a client that has only stopped sending, and a lock request has been applied.
     static let waitGraceMilliseconds: UInt64 = 1000

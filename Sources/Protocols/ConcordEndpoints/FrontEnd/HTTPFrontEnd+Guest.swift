@@ -1,6 +1,7 @@
 internal import ConcordBytes
 package import ConcordGateway
 package import ConcordHTTP
+package import ConcordModel
 
 /// A protocol that shares the port of an `HTTPFrontEnd`. It gets the connections that speak HTTP/2, and borrows the
 /// others for the requests that it claims.
@@ -8,16 +9,19 @@ package struct HTTPGuest {
     let frontEnd: any FrontEnd
     let largeBodyPaths: [StaticString]
     let claims: (HTTPRequest) -> Bool
+    let caller: (HTTPRequest, Channel) -> Principal
     let serve: (HTTPRequest, Channel, _ owner: any FrontEnd) -> Void
 
     /// - Parameter serve: takes the channel over, and hands it back to its owner after the response.
     package init(
         _ frontEnd: any FrontEnd, largeBodyPaths: [StaticString], claims: @escaping (HTTPRequest) -> Bool,
+        caller: @escaping (HTTPRequest, Channel) -> Principal,
         serve: @escaping (HTTPRequest, Channel, _ owner: any FrontEnd) -> Void
     ) {
         self.frontEnd = frontEnd
         self.largeBodyPaths = largeBodyPaths
         self.claims = claims
+        self.caller = caller
         self.serve = serve
     }
 }

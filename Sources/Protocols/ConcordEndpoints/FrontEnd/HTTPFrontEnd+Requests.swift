@@ -30,6 +30,9 @@ extension HTTPFrontEnd {
         connection.request.audited = nil
         connection.requestBytes = request.bytesCount
         let kind = service?.kind(ofRoute: route) ?? routes.kind(ofRoute: route)
+        if connection.requestBytes > OverloadLimits.smallBytes || connection.channel.share.isProvisional {
+            attributeEarly(request, on: connection)
+        }
         if let reason = refusal(on: connection, isUrgent: kind.isUrgent) {
             return refuseRequest(reason, on: connection, keepAlive: request.keepAlive)
         }
@@ -41,14 +44,27 @@ extension HTTPFrontEnd {
         if let service { return pass(request, to: service, route: route, on: connection) }
         if route == otherRoute, passForAgents(request, on: connection) || pass(request, on: connection) { return }
         connection.request.principal = principal(of: request, on: connection)
+        gateway.attribute(connection.channel, to: connection.request.principal)
         decide(request, on: connection, isAfterBarrier: false)
+    }
+
+    /// Finds out whose request it is before a limit can refuse it, whichever API will serve it.
+    @inline(never) func attributeEarly(_ request: HTTPRequest, on connection: ServedConnection) {
+        guard gateway.member.access.isEnabled else { return }
+        if let guest, guest.claims(request) {
+            return gateway.attribute(connection.channel, to: guest.caller(request, connection.channel), asEtcd: true)
+        }
+        let caller = (service ?? serviceOfAgents)?.token(of: request) ?? principal(of: request, on: connection)
+        if !caller.bytes.isEmpty { gateway.attribute(connection.channel, to: caller) }
     }
 
     private func refusal(on connection: ServedConnection, isUrgent: Bool) -> OverloadReason? {
         if connection.requestBytes > OverloadLimits.smallBytes {
             connection.updateHeldBytes()
             gateway.account(connection.channel)
-            if gateway.exceedsRequestBytes(share: isUrgent ? .urgent : .ordinary) { return .requestBytes }
+            if gateway.exceedsRequestBytes(for: connection.channel, share: isUrgent ? .urgent : .ordinary) {
+                return .requestBytes
+            }
         }
         if isUrgent { return nil }
         if let reason = connection.channel.origin.excess { return reason }
@@ -131,13 +147,12 @@ extension HTTPFrontEnd {
         _ body: __owned ReplicaRequest.Body, timeoutMilliseconds: UInt64, _ pending: __owned PendingReply,
         on connection: ServedConnection
     ) {
-        if body.waitsForChange {
-            guard !isAtWaitingLimit else { return refuseRequest(.waits, on: connection, keepAlive: pending.keepAlive) }
-            connection.request.call.startNanoseconds = nil
-            beginWait(for: body, on: connection)
+        let isCounted = !connection.channel.origin.isAdmin && gateway.needsAdmission(body)
+        guard isCounted || takePlace(for: body, on: connection) else {
+            refuseRequest(.waits, on: connection, keepAlive: pending.keepAlive)
+            return
         }
         if case .backup = body { reserveBackup(on: connection) }
-        let isCounted = !connection.channel.origin.isAdmin && gateway.needsAdmission(body)
         let ticket = gateway.submit(
             body, as: connection.request.principal, timeoutMilliseconds: timeoutMilliseconds,
             cost: isCounted ? RequestCost(bytes: connection.requestBytes) : nil, for: self)
@@ -154,10 +169,6 @@ extension HTTPFrontEnd {
         let offset = connection.channel.output.count
         routes.write(reply, localMember: localMember, into: &connection.channel.output)
         finish(connection.request.call, on: connection, at: offset, keepAlive: reply.keepAlive)
-    }
-
-    private var isAtWaitingLimit: Bool {
-        watches.count + gateway.member.status.waitingRequests >= ConnectionLimits.waitingConnectionsMax
     }
 
     /// Completes the audit record of the connection's request, if it has one.

@@ -25,7 +25,9 @@ extension HTTPFrontEnd {
         gateway.dropSlowReaders()
         guard connection.channel.stage != .closed else { return }
         let bytes = reply.result.estimatedBytes
-        if bytes > OverloadLimits.smallBytes, case .answer = reply.result, gateway.exceedsResponseBytes {
+        if bytes > OverloadLimits.smallBytes, case .answer = reply.result,
+            gateway.exceedsResponseBytes(for: connection.channel)
+        {
             refuseRead(exchange)
         } else if bytes > OverloadLimits.inlineBytesMax {
             respondFromWorker(with: reply, to: exchange, holding: OverloadLimits.outputBytesMax)
@@ -67,18 +69,21 @@ extension HTTPFrontEnd {
     @inline(never) private func vacate(_ connection: ServedConnection) -> Bool {
         connection.activity = .none
         connection.channel.isOccupied = false
-        if connection.wait != nil { endWait(on: connection) }
+        if connection.holdsPlace { endWait(on: connection) }
         return staysOpen(connection)
     }
 
     private func respond(with reply: ReplicaReply, to exchange: Exchange) {
         let (connection, channel) = (exchange.connection, exchange.connection.channel)
-        let offset = channel.output.count
+        let (offset, requestBytes) = (channel.output.count, connection.requestBytes)
         routes.write(reply, for: exchange.pending, localMember: localMember, into: &channel.output)
         finish(connection.request.call, on: connection, at: offset, keepAlive: true)
         switch reply.result {
         case .watch(let starts) where !exchange.pending.isHead:
             connection.activity = .watches
+            holdPlace(on: connection)
+            // The connection ends with its watches, which gives this back.
+            channel.share.take(starts.count * OverloadLimits.watchBytes + 2 * requestBytes, of: gateway.pools.memory)
             connection.isChunked = exchange.pending.isChunked
             gateway.wakeFrontEnds()
             gateway.markDirty(channel)
@@ -108,7 +113,7 @@ extension HTTPFrontEnd {
             guard case .job = connection.activity else { return }
             channel.held.responses = 0
             gateway.account(channel)
-            if isRead, bytes.count > OverloadLimits.outputBytesMax, gateway.exceedsResponseBytes {
+            if isRead, bytes.count > OverloadLimits.outputBytesMax, gateway.exceedsResponseBytes(for: channel) {
                 return refuseRead(exchange)
             }
             let offset = channel.output.count
@@ -132,12 +137,14 @@ extension HTTPFrontEnd {
         _ call: Call, _ reason: OverloadReason, on connection: ServedConnection, isHead: Bool, keepAlive: Bool
     ) {
         let (keepAlive, offset) = (keepAlive && staysOpen(connection), connection.channel.output.count)
+        let user = reason == .queue || reason == .address ? nil : connection.channel.share.tokenText
         if let service {
-            let response = service.response(to: Problem(.overloaded, reason.detail))
+            let response = service.response(to: Problem(.overloaded, reason.detail(for: user)))
             response.write(isHead: isHead, keepAlive: keepAlive, to: connection.channel)
         } else {
             routes.write(
-                reason, isHead: isHead, keepAlive: keepAlive, localMember: localMember, into: &connection.channel.output
+                reason, for: user, isHead: isHead, keepAlive: keepAlive, localMember: localMember,
+                into: &connection.channel.output
             )
         }
         gateway.metrics.countRefusal(reason)

@@ -6,7 +6,29 @@ import ConcordReplica
 // lock again, gives its place up. Its claim belongs to its lease, and stays.
 
 extension HTTPFrontEnd {
-    @inline(never) func beginWait(for body: ReplicaRequest.Body, on connection: ServedConnection) {
+    /// - Returns: false if the request would wait, and its user gets no place.
+    @inline(never) func takePlace(for body: ReplicaRequest.Body, on connection: ServedConnection) -> Bool {
+        let waits = gateway.pools.waits
+        if body.waitsForChange {
+            guard gateway.admits(1, of: waits, on: connection.channel) else { return false }
+            holdPlace(on: connection)
+            beginWait(for: body, on: connection)
+        } else if case .read(_, _, let minimum) = body, minimum > gateway.member.status.revision {
+            // Such a read usually waits for a moment, so it is also served if its user's watches have all places.
+            let limit = waits.limit + waits.margin / 2
+            guard gateway.allows(waits.total + 1, in: waits, limit: limit, on: connection.channel) else { return false }
+            holdPlace(on: connection)
+        }
+        return true
+    }
+
+    func holdPlace(on connection: ServedConnection) {
+        connection.holdsPlace = true
+        connection.channel.share.take(1, of: gateway.pools.waits)
+    }
+
+    private func beginWait(for body: ReplicaRequest.Body, on connection: ServedConnection) {
+        connection.request.call.startNanoseconds = nil
         let wait = HTTPWait(since: gateway.now)
         connection.wait = wait
         guard case .write(.lock(.acquire(let request)), _, _) = body else { return }
@@ -17,6 +39,8 @@ extension HTTPFrontEnd {
     }
 
     @inline(never) func endWait(on connection: ServedConnection) {
+        connection.holdsPlace = false
+        connection.channel.share.giveBack(gateway.pools.waits)
         if let wait = connection.wait.take() { lockWaiters.remove(wait) }
     }
 

@@ -141,7 +141,9 @@ package final class HTTPFrontEnd: FrontEnd {
             endWait(on: connection)
             audit(AuditResult(), on: connection)
             gateway.abandon(ticket)
-        case .watches: watches.remove(connection.channel)
+        case .watches:
+            watches.remove(connection.channel)
+            endWait(on: connection)
         case .backup(let transfer): endBackup(transfer, on: connection, abortReason: abortReason)
         case .barrier: audit(AuditResult(), on: connection)
         case .service(let exchange): exchange.end()
@@ -235,7 +237,10 @@ package final class HTTPFrontEnd: FrontEnd {
             connection.parser.unfinishedRequest.map { service?.route(of: $0) ?? routes.route(of: $0) } ?? otherRoute
         gateway.account(connection.channel)
         let isUrgent = service == nil && routes.kind(ofRoute: route).isUrgent
-        guard gateway.exceedsRequestBytes(share: isUrgent ? .urgent : .ordinary) else { return }
+        if let request = connection.parser.unfinishedRequest { attributeEarly(request, on: connection) }
+        guard gateway.exceedsRequestBytes(for: connection.channel, share: isUrgent ? .urgent : .ordinary) else {
+            return
+        }
         let isHead = connection.parser.isReadingHeadRequest(connection.channel.input)
         connection.channel.input = ByteQueue()
         connection.parser.abandon()
@@ -260,6 +265,7 @@ extension HTTPFrontEnd: WatchHubDelegate {
     package func watchesDidEnd(on channel: Channel) {
         guard let connection = connections[channel.slot] else { return }
         connection.hasEndedWatches = true
+        endWait(on: connection)
         var end = ByteWriter()
         if connection.isChunked { end.endChunkedBody() }
         channel.append(end.bytes)

@@ -22,6 +22,8 @@ final class ServedConnection {
     var activity = Activity.none
     /// Set while the request in the replica may wait for a change.
     var wait: HTTPWait?
+    /// Whether the request or the watches count towards `MemberPools.waits`.
+    var holdsPlace = false
     var bearer = BearerReader()
     /// The request in flight, or else the last one.
     var request = RequestRecord(route: 0)

@@ -15,22 +15,27 @@ extension OverloadReason {
         }
     }
 
-    /// The documents are encoded once, because a refusal must cost much less than serving the request.
-    fileprivate static let documents = allCases.map {
-        JSONDocument.encode(Problem(.overloaded, $0.detail, retryAfterMilliseconds: 1000))
+    func detail(for user: String?) -> String { user.map { "\(detail) (\($0) has used up its share)" } ?? detail }
+
+    fileprivate func document(for user: String?) -> [UInt8] {
+        JSONDocument.encode(Problem(.overloaded, detail(for: user), retryAfterMilliseconds: 1000))
     }
+
+    /// The documents are encoded once, because a refusal must cost much less than serving the request.
+    fileprivate static let documents = allCases.map { $0.document(for: nil) }
 }
 
 extension Endpoints {
     /// Appends the 429 response.
     package func write(
-        _ reason: OverloadReason, isHead: Bool, keepAlive: Bool, localMember: LocalMember, into output: inout ByteQueue
+        _ reason: OverloadReason, for user: String? = nil, isHead: Bool, keepAlive: Bool, localMember: LocalMember,
+        into output: inout ByteQueue
     ) {
         output.write { writer in
             let response = ReplyWriter(localMember: localMember, isHead: isHead, keepAlive: keepAlive)
             response.begin(429, into: &writer)
             writer.writeRaw("Retry-After: 1\r\nContent-Type: application/problem+json\r\n")
-            response.finishLine(OverloadReason.documents[reason.rawValue], into: &writer)
+            response.finishLine(user.map(reason.document) ?? OverloadReason.documents[reason.rawValue], into: &writer)
         }
     }
 }

@@ -33,6 +33,7 @@ final class GRPCConnection: EtcdConnection {
         self.channel = channel
         self.frontEnd = frontEnd
         heardAt = frontEnd.gateway.now
+        channel.share.take(OverloadLimits.http2Bytes, of: frontEnd.gateway.pools.memory)
     }
 
     var responseBytesMax: Int { CallLimits.responseBytesMax }
@@ -60,7 +61,9 @@ final class GRPCConnection: EtcdConnection {
         channel.held.requests = server.inputBytes
         channel.held.responses = ledger.responseBytes
         gateway.markDirty(channel)
-        if server.inputBytes > OverloadLimits.outputBytesMax / 16, gateway.exceedsRequestBytes(share: .unfinished) {
+        if server.inputBytes > OverloadLimits.outputBytesMax / 16,
+            gateway.exceedsRequestBytes(for: channel, share: .unfinished)
+        {
             gateway.dropSlowReader(channel)
         }
     }
@@ -203,7 +206,9 @@ final class GRPCConnection: EtcdConnection {
 
     private func checkArrival(of call: EtcdCall, on stream: GRPCStream) {
         guard stream.inputCount > 0 || !call.method.hasRequestStream else { return call.activeAt = gateway.now }
-        let extra = gateway.exceedsRequestBytes() ? 0 : stream.inputCount * 1000 / CallLimits.messageBytesPerSecondMin
+        let extra =
+            gateway.exceedsRequestBytes(for: channel)
+            ? 0 : stream.inputCount * 1000 / CallLimits.messageBytesPerSecondMin
         guard gateway.now >= call.activeAt + CallLimits.messageMilliseconds + UInt64(extra) else { return }
         call.end(GRPCStatus(.unavailable, "concord: the request arrived too slowly"))
         server.discardInput(of: stream)

@@ -96,10 +96,8 @@ final class GatewayConnection: EtcdConnection {
             let reason = request.headers.first("upgrade") == nil ? "takes only POST" : "has no WebSocket; use POST"
             return refuse(request, 405, GRPCStatus(.unimplemented, "concord: etcd's gateway \(reason)"))
         }
-        var credentials = CredentialReader()
-        let token = request.headers.first("grpc-metadata-token") ?? request.headers.first("authorization")
         let call = EtcdCall(
-            method, as: credentials.principal(showing: token, on: channel, gateway),
+            method, as: frontEnd.caller(of: request, on: channel),
             requiresLeader: request.headers.first("grpc-metadata-hasleader")?.equals("true") == true, on: self)
         self.call = call
         if let timeout = request.headers.first("grpc-timeout") { call.setTimeout(timeout) }

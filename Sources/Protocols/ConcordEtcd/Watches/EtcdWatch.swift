@@ -82,6 +82,7 @@ final class EtcdWatch: RangeWatch {
 final class CallWatches {
     /// `nil` once the call has ended.
     var call: EtcdCall?
+    let channel: Channel
     /// By id, including those that were compacted and are not canceled yet.
     var watches: [Int64: EtcdWatch] = [:]
     var behindCount = 0
@@ -96,6 +97,7 @@ final class CallWatches {
 
     init(_ call: EtcdCall, now: UInt64) {
         self.call = call
+        channel = call.channel
         notifiedAt = now
     }
 

@@ -44,7 +44,7 @@ final class EtcdWatchHub {
     /// The streams that have a deferred progress request.
     var askingProgress: [CallWatches] = []
     private let budgets: EtcdBudgets
-    private var weight = 0
+    private let places: MemberPool
     private var lastSerial: UInt64 = 0
     private var index: RangeIndex<EtcdWatch>
     private var scan: Scan?
@@ -61,6 +61,9 @@ final class EtcdWatchHub {
 
     init(_ gateway: Gateway, _ settings: EtcdSettings) {
         self.gateway = gateway
+        places = gateway.pools.add(
+            "places for etcd's watches", .waits, limit: CallLimits.watchesMax * 3 / 2,
+            bytesEach: 2 * OverloadLimits.watchBytes)
         progressMilliseconds = settings.progressMilliseconds
         budgets = settings.budgets
         index = RangeIndex(gateway)
@@ -80,7 +83,8 @@ final class EtcdWatchHub {
 
     /// A stream with few watches may exceed the limit, so that one with very many cannot lock it out.
     func hasRoom(for options: EtcdWatch.Options, on stream: CallWatches) -> Bool {
-        weight + options.weight <= CallLimits.watchesMax * (stream.watches.count < 16 ? 3 : 2) / 2
+        let limit = stream.watches.count < 16 ? places.limit : CallLimits.watchesMax
+        return gateway.admits(options.weight, of: places, limit: limit, on: stream.channel)
     }
 
     func stream(of call: EtcdCall) -> CallWatches {
@@ -107,7 +111,7 @@ final class EtcdWatchHub {
         lastSerial += 1
         watch.serial = lastSerial
         watch.stream.watches[watch.id] = watch
-        weight += watch.options.weight
+        watch.stream.channel.share.take(watch.options.weight, of: places)
         count += 1
         // The scan may have passed a part of the next revision.
         move(watch, to: watch.next > max(scanned, scan?.reached ?? 0) ? .current : .behind)
@@ -118,7 +122,7 @@ final class EtcdWatchHub {
         end(watch)
         guard watch.stream.watches[watch.id] === watch else { return }
         watch.stream.watches[watch.id] = nil
-        weight -= watch.options.weight
+        watch.stream.channel.share.take(-watch.options.weight, of: places)
     }
 
     func end(_ watch: EtcdWatch) {

@@ -15,12 +15,16 @@ package struct Diagnosis {
     private var found: [DoctorFinding] = []
 
     /// - Parameter namesTokens: whether the viewer may list the tokens.
-    package init(_ replica: Replica, wallMilliseconds: UInt64, namesTokens: Bool) {
+    package init(_ replica: Replica, _ gateway: Gateway? = nil, wallMilliseconds: UInt64, namesTokens: Bool) {
         state = replica.state
         status = replica.status
         members = replica.memberConditions
         self.wallMilliseconds = wallMilliseconds
         self.namesTokens = namesTokens
+        if let gateway {
+            for trouble in gateway.peerTroubles { check(trouble) }
+            for pool in gateway.pools.all { check(pool, now: gateway.now) }
+        }
         checkConsensus()
         for member in members { check(member) }
         checkVersions()
@@ -205,6 +209,8 @@ package struct Diagnosis {
 enum DiagnosisLimits {
     /// Tokens and certificates are warned of this long before they expire.
     static let expiryMilliseconds: UInt64 = 14 * 86_400_000
+    /// A pool counts as short for this long after a refusal.
+    static let shortageMilliseconds: UInt64 = 10_000
     /// The findings of one kind.
     static let subjectsMax = 10
     /// A disk needs this beside twice the state and its history, for the log until the next snapshot.

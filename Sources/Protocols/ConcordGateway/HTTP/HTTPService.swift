@@ -1,6 +1,7 @@
 package import ConcordAPI
 import ConcordBytes
 package import ConcordHTTP
+package import ConcordModel
 
 /// Another API over HTTP/1.1. `HTTPFrontEnd` keeps its connections, limits and request metrics, and checks `Host`.
 package protocol HTTPService: AnyObject {
@@ -12,6 +13,8 @@ package protocol HTTPService: AnyObject {
     /// Returns the position of the request's route in `table`, or the table's size if it has none.
     func route(of request: HTTPRequest) -> Int
     func kind(ofRoute route: Int) -> RouteKind
+    /// Returns the token that the request shows in a way of this API's own. The body may be incomplete.
+    func token(of request: HTTPRequest) -> Principal?
     /// Answers through the exchange, within this call or later.
     func serve(_ request: HTTPRequest, route: Int, _ exchange: HTTPExchange)
     /// Words an error that the front end raises itself.

@@ -26,6 +26,8 @@ package final class WatchHub<Encoder: WatchEncoder> {
     private var groupsCount = 0
     /// Watchers that may have events to send and have buffer space. A full one is requeued when it drains.
     private var ready: ArraySlice<Watcher<Encoder>> = []
+    /// Ready watchers whose users have no memory for responses left, and when they are tried again.
+    private var paused: (watchers: [Watcher<Encoder>], until: UInt64) = ([], 0)
     /// All groups, for a sweep.
     private var slots = SlotTable<WatchGroup<Encoder>>()
     private var freeSlots = SlotAllocator()
@@ -53,7 +55,8 @@ package final class WatchHub<Encoder: WatchEncoder> {
 
     package var nextDeadline: UInt64 {
         guard count > 0 else { return jobs.hasWork ? 0 : .max }
-        return !ready.isEmpty && !gateway.exceedsResponseBytes || jobs.hasWork || !doubted.isEmpty || !isAwake
+        let mayResume = !paused.watchers.isEmpty && !gateway.exceedsResponseBytes
+        return !ready.isEmpty || mayResume || jobs.hasWork || !doubted.isEmpty || !isAwake
             ? 0 : progress.nextAt
     }
 
@@ -155,10 +158,10 @@ package final class WatchHub<Encoder: WatchEncoder> {
 
     /// Writes events to the ready watchers, within the limits of their buffers and of one turn.
     package func serve(_ state: StateMachine) {
-        if count > 0 { serveWatchers(state) }
+        if count > 0 { serveWatchers(state) } else { paused.watchers = [] }
         jobs.start(state)
         cachingGroups += exchange(&jobs.completed, with: [])
-        if ready.isEmpty || cachingGroups.count > WatchLimits.groupsPerTurnMax {
+        if ready.isEmpty && paused.watchers.isEmpty || cachingGroups.count > WatchLimits.groupsPerTurnMax {
             cachingGroups.drain { $0.forgetBatch() }
         }
         isIdle = count == 0 && jobs.isIdle
@@ -179,15 +182,23 @@ package final class WatchHub<Encoder: WatchEncoder> {
         }
         if let since = endangeredSince.take() { captureEvents(since: since, state) }
         let end = gateway.environment.nanoseconds() + OverloadLimits.turnNanoseconds
-        var isOver = gateway.exceedsResponseBytes
+        if !paused.watchers.isEmpty, !gateway.exceedsResponseBytes || gateway.now >= paused.until {
+            ready = (paused.watchers + ready)[...]
+            paused = ([], gateway.now + OverloadLimits.scanMilliseconds)
+        }
+        var isOver = false
         for _ in 0..<ready.count where !isOver {
             guard let watcher = ready.popFirst() else { break }
+            guard watcher.channel.stage == .closed || !gateway.exceedsResponseBytes(for: watcher.channel) else {
+                paused.watchers.append(watcher)
+                continue
+            }
             watcher.isReady = false
             endForbiddenWatches(of: watcher, state)
             // All watches of a channel share one send.
             for stream in watcher.laggingStreams where watcher.hasRoom && !isOver {
                 advance(stream, state)
-                isOver = gateway.exceedsResponseBytes || gateway.environment.nanoseconds() > end
+                isOver = gateway.exceedsResponseBytes(for: watcher.channel) || gateway.environment.nanoseconds() > end
             }
             isOver = isOver || watcher.streams.isEmpty && gateway.environment.nanoseconds() > end
             markReady(watcher)

@@ -10,6 +10,8 @@ package enum HandshakeFailure: Error, Equatable, Sendable {
     case otherVersion(oldest: UInt16, newest: UInt16)
     /// The peer is this member itself, or runs on a copy of its data directory.
     case ownID
+    /// Another run of the same member still answers.
+    case secondRun
     case wrongSecret
     case otherCluster(theirs: ClusterID, own: ClusterID)
     /// The peer rejected the handshake for the given reason.
@@ -62,6 +64,8 @@ package struct Handshake: Sendable {
     private var stage = Stage.awaitingHello
     /// The identity in the peer's hello, which is unauthenticated until the handshake is established.
     private(set) var claimedIdentity: PeerIdentity?
+    /// Set by the owner, after the hello, to refuse the peer once it has proved who it is.
+    var isSecondRun = false
 
     /// - Parameters:
     ///   - previousSecret: a second secret that an acceptor accepts. It answers with the one that the dialer used.
@@ -135,6 +139,7 @@ package struct Handshake: Sendable {
             }
             let expected = tag(of: hello.role, theirBytes: theirBytes)
             guard HMACSHA256.equal(payload, expected) else { throw .wrongSecret }
+            guard !isSecondRun else { throw .secondRun }
             stage = .finished
             // Send the proof even to a member of another cluster, so that it can trust the mismatch it sees.
             if role == .acceptor { appendProof(over: theirBytes, to: &output) }
@@ -193,7 +198,7 @@ extension HandshakeFailure {
         switch self {
         case .malformed: .malformed
         case .otherVersion: .otherVersion
-        case .ownID: .ownID
+        case .ownID, .secondRun: .ownID
         case .wrongSecret: .wrongSecret
         case .otherCluster, .refused, .notTLS, .tls: nil
         }
@@ -205,6 +210,7 @@ extension HandshakeFailure {
         case .malformed: "malformed"
         case .otherVersion: "other_version"
         case .ownID: "own_id"
+        case .secondRun: "second_run"
         case .wrongSecret: "wrong_secret"
         case .otherCluster: "other_cluster"
         case .notTLS: "no_tls"
@@ -230,7 +236,13 @@ extension HandshakeFailure {
                 + "versions"
         case .refused(.otherVersion):
             "the peer does not speak this build's version of the peer protocol: run builds of adjacent versions"
-        case .ownID, .refused(.ownID):
+        case .secondRun:
+            "this peer already runs elsewhere, so its data directory was copied: stop the copy; a new member needs an "
+                + "empty directory"
+        case .refused(.ownID):
+            "the other side has this member's own id, or knows another running member with it: the address leads back "
+                + "here, or the data directory was copied; give each member its own address and its own data directory"
+        case .ownID:
             "the other side has this member's own id: the address leads back here, or the data directory was "
                 + "copied; give each member its own address and its own data directory"
         case .wrongSecret, .refused(.wrongSecret):

@@ -23,6 +23,8 @@ final class InboundPeerConnection {
     let token: Token
     let deadline: UInt64
     private(set) var identity: PeerIdentity?
+    /// When the peer last sent anything.
+    var heardAt: UInt64 = 0
     private let tls: ServerTLS.Port?
     private var handshake: Handshake
     private var input = ByteQueue()
@@ -45,6 +47,8 @@ final class InboundPeerConnection {
         socket.tls = tls.map { TLSSession(accepting: $0.source.current, allowsPlaintext: !$0.isRequired) }
         self.socket = socket
     }
+
+    func refuseAsSecondRun() { handshake.isSecondRun = true }
 
     var isProven: Bool { identity != nil }
     var claimedIdentity: PeerIdentity? { handshake.claimedIdentity }

@@ -12,6 +12,8 @@ final class PeerLink {
     /// When to dial next. Applies only while `outbound` is `nil` and no name lookup is pending.
     var nextDial: UInt64 = 0
     var isResolving = false
+    /// Whether the link is dialled only once, to tell an outdated run of a member that it must halt.
+    var isDismissal = false
     /// Whether to dial with the previous cluster secret, because the peer has refused the current one.
     var usesPreviousSecret = false
     /// Whether the next attempt goes without TLS, because it is optional and the peer does not speak it.

@@ -23,9 +23,10 @@ package final class PeerNetwork {
     private let resolver: Resolver
     private var throttle = LogThrottle(intervalMilliseconds: 10_000)
     private var random: SeededRandom
-    private(set) var links: [PeerLink] = []
+    var troubles = PeerTroubleLog()
+    var links: [PeerLink] = []
     private var outboundConnections = SlotMap<OutboundPeerConnection>()
-    private(set) var inbound = SlotMap<InboundPeerConnection>()
+    var inbound = SlotMap<InboundPeerConnection>()
     /// Inbound connections that have not completed the handshake, oldest first.
     private var unauthenticated: [InboundPeerConnection] = []
     private var linkByToken: [UInt64: PeerLink] = [:]
@@ -46,7 +47,7 @@ package final class PeerNetwork {
         var kept: [PeerLink] = []
         // A member that replaces another at the same address finds that address in older configurations.
         for address in addresses where address != credentials.identity.peerAddress {
-            if let link = links.first(where: { $0.address == address }) {
+            if let link = links.first(where: { $0.address == address && !$0.isDismissal }) {
                 kept.append(link)
             } else if let target = HostAndPort(address) {
                 let link = PeerLink(target: target, address: address)
@@ -170,7 +171,7 @@ package final class PeerNetwork {
         if let end = outbound.handle(event, scratch: scratch, now: now) {
             finish(link, end, now: now)
         } else if !wasEstablished, let peer = outbound.identity {
-            established(link, peer)
+            if admit(peer, dialledOn: link, now: now) { established(link, peer) }
         }
     }
 
@@ -199,6 +200,8 @@ package final class PeerNetwork {
     func finish(_ link: PeerLink, _ end: PeerDisconnectReason, now: UInt64) {
         let outbound = link.outbound
         closeOutbound(of: link)
+        if link.isDismissal { return links.removeAll { $0 === link } }
+        if end == .handshake(.refused(.ownID)) { troubles.noteRefusal(now: now) }
         if end == .handshake(.refused(.wrongSecret)), credentials.previousSecret != nil {
             // A handshake carries one proof, so the other secret needs a new connection.
             link.usesPreviousSecret.toggle()
@@ -213,22 +216,6 @@ package final class PeerNetwork {
             link.redialAtOnce(now: now)
         } else {
             link.planRedial(now: now, random: &random)
-        }
-    }
-
-    /// - Returns: whether the probe has scheduled another attempt.
-    private func resolveProbe(_ link: PeerLink, _ end: PeerDisconnectReason, now: UInt64) -> Bool {
-        guard var probe = link.probe else { return false }
-        link.probe = nil
-        switch probe.attemptEnded(end) {
-        case .gone:
-            events.append(.lost(probe.id))
-            return false
-        case .unknown: return false
-        case .dialAgain(let pause):
-            link.probe = probe
-            link.redialAtOnce(now: now + pause)
-            return true
         }
     }
 
@@ -266,11 +253,16 @@ package final class PeerNetwork {
     package func handleInbound(_ event: ReadyDescriptor, scratch: borrowing ScratchBuffer, now: UInt64) {
         guard let connection = inbound[Token(rawValue: event.token).key] else { return }
         guard connection.socket.isHandshaking else { return receive(on: connection, scratch: scratch, now: now) }
-        handshakes.add(connection.token.key, hasStarted: connection.hasGreeted)
+        if event.hasEnded, !connection.hasGreeted { connection.socket.tls?.abandonHandshake() }
+        handshakes.add(
+            connection.token.key, from: connection.socket.remoteHost?.description, hasStarted: connection.hasGreeted,
+            now: now)
     }
 
     func receive(on connection: InboundPeerConnection, scratch: borrowing ScratchBuffer, now: UInt64) {
+        if !connection.isProven { checkRun(of: connection, scratch: scratch, now: now) }
         let end = connection.receive(scratch: scratch, into: &inboundEvents)
+        if !inboundEvents.isEmpty { connection.heardAt = now }
         for event in inboundEvents {
             switch event {
             case .connected(let peer):
@@ -320,6 +312,7 @@ package final class PeerNetwork {
         unauthenticated.removeAll { $0 === connection }
         switch end {
         case .handshake(let failure):
+            if failure == .secondRun, let peer = connection.claimedIdentity { refused(secondRun: peer, now: now) }
             complain(
                 "accepted", StaticString("peer_refused"), failure.advice, reason: failure.name,
                 peer: connection.claimedIdentity, now: now)
@@ -332,19 +325,6 @@ package final class PeerNetwork {
         case .closed: break
         }
         if let peer = connection.identity { probe(peer, now: now) }
-    }
-
-    /// Starts checking whether a peer has died after its inbound connection closed. The peer is dialled immediately
-    /// unless an outbound connection still exists.
-    private func probe(_ peer: PeerIdentity, now: UInt64) {
-        guard let link = links.first(where: { $0.lastIdentity?.id == peer.id }) else { return }
-        let probe = PeerProbe(id: peer.id, boot: peer.boot)
-        link.probe = probe
-        if let outbound = link.outbound {
-            outbound.shortenConnectTimeout(probe.connectMilliseconds, now: now)
-        } else {
-            link.nextDial = now
-        }
     }
 
     // MARK: Logging

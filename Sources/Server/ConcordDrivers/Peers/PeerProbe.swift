@@ -1,5 +1,6 @@
 package import ConcordLinux
 package import ConcordRaft
+internal import ConcordReplica
 
 /// The reason an outbound connection or connection attempt ended.
 package enum PeerDisconnectReason: Equatable {
@@ -74,6 +75,37 @@ package struct PeerProbe: Equatable {
             guard unansweredAttempts < ServerLimits.probeUnansweredMax else { return .unknown }
             return .dialAgain(afterMilliseconds: 0)
         case .timeout, .failed, .handshake, .overflow: return .unknown
+        }
+    }
+}
+
+extension PeerNetwork {
+    /// Starts checking whether a peer has died after its inbound connection closed. The peer is dialled immediately
+    /// unless an outbound connection still exists.
+    func probe(_ peer: PeerIdentity, now: UInt64) {
+        guard let link = links.first(where: { $0.lastIdentity?.id == peer.id }) else { return }
+        let probe = PeerProbe(id: peer.id, boot: peer.boot)
+        link.probe = probe
+        if let outbound = link.outbound {
+            outbound.shortenConnectTimeout(probe.connectMilliseconds, now: now)
+        } else {
+            link.nextDial = now
+        }
+    }
+
+    /// - Returns: whether the probe has scheduled another attempt.
+    func resolveProbe(_ link: PeerLink, _ end: PeerDisconnectReason, now: UInt64) -> Bool {
+        guard var probe = link.probe else { return false }
+        link.probe = nil
+        switch probe.attemptEnded(end) {
+        case .gone:
+            events.append(.lost(probe.id))
+            return false
+        case .unknown: return false
+        case .dialAgain(let pause):
+            link.probe = probe
+            link.redialAtOnce(now: now + pause)
+            return true
         }
     }
 }

@@ -13,6 +13,8 @@ final class StreamLink {
     var interest = Interest.readable
     /// Whether reading is paused until the TLS handshake has its turn.
     var isInHandshakeQueue = false
+    var handshakeStepsCount = 0
+    var isInReserve = false
     /// Whether the socket has followed `Channel.resetsIfCutShort`.
     var resetsOnClose = false {
         didSet { socket.resetOnClose(resetsOnClose) }
@@ -37,6 +39,7 @@ final class StreamLink {
     /// The events that the link can handle now.
     var wantedInterest: Interest {
         guard lingersSince == nil else { return .readable }
+        if isInHandshakeQueue, socket.tls?.hasSentHello == false { return .ended }
         let reads = channel.stage == .open && channel.wantsInput && !channel.hasInputEnded && !isInHandshakeQueue
         return Interest(reads: reads, writes: !channel.output.isEmpty)
     }

@@ -3,10 +3,18 @@ package import ConcordLinux
 internal import ConcordModel
 
 extension StreamPort {
-    /// Stops watching the connection until it is first in the queue.
-    func queueHandshake(of link: StreamLink) {
+    /// Stops reading from the connection until it is first in the queue.
+    /// - Parameter hasEnded: whether the client has finished sending.
+    func queueHandshake(of link: StreamLink, hasEnded: Bool, scratch: borrowing ScratchBuffer) {
+        let isAnswered = link.socket.tls?.hasSentHello == true
+        if hasEnded, !isAnswered {
+            link.socket.tls?.abandonHandshake()
+            return continueHandshake(of: link, scratch: scratch)
+        }
         link.isInHandshakeQueue = true
-        handshakes.add(link.channel.key, hasStarted: link.socket.tls?.hasSentHello == true)
+        handshakes.add(
+            link.channel.key, from: link.channel.origin.address,
+            hasStarted: isAnswered && link.handshakeStepsCount < ServerLimits.urgentHandshakeStepsMax, now: gateway.now)
         gateway.markDirty(link.channel)
     }
 
@@ -19,16 +27,20 @@ extension StreamPort {
 
     /// - Returns: false if no connection was waiting.
     private func continueNextHandshake(scratch: borrowing ScratchBuffer) -> Bool {
-        guard let key = handshakes.next() else { return false }
-        guard let link = links[key] else { return true }
+        guard let key = handshakes.next(now: gateway.now) else { return false }
+        if let link = links[key], link.isInHandshakeQueue { continueHandshake(of: link, scratch: scratch) }
+        return true
+    }
+
+    private func continueHandshake(of link: StreamLink, scratch: borrowing ScratchBuffer) {
+        link.handshakeStepsCount += 1
         link.isInHandshakeQueue = false
         guard link.receive(scratch: scratch) != nil, !isDistrusted(link) else {
             let failure = link.socket.tls?.failure.map { "\($0)" }
             if let failure, let repeated = throttle.admit(failure, now: gateway.now) {
                 log.info("tls_handshake_failed", [("reason", .text(failure)), ("repeated", .number(repeated))])
             }
-            drop(link, because: failure.map { "TLS: \($0)" })
-            return true
+            return drop(link, because: failure.map { "TLS: \($0)" })
         }
         link.channel.lacksTLS = tls?.isRequired == true && link.socket.tls?.stage == .plaintext
         link.channel.subject = link.socket.tls?.peer?.subject
@@ -37,7 +49,6 @@ extension StreamPort {
         }
         gateway.markRunnable(link.channel)
         gateway.markDirty(link.channel)
-        return true
     }
 
     /// Whether the client's certificate has expired, or its authority has been removed.

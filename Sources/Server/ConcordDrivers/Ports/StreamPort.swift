@@ -6,11 +6,11 @@ package import ConcordLinux
 /// sends; its front end sees only channels.
 package final class StreamPort: Port {
     package struct Limits {
-        /// A connection beyond this goes into the reserve, where it has time for one urgent request.
+        /// A heavy user's connection beyond this goes into the reserve, where it has time for one urgent request.
         package var connectionsMax: Int
         /// There is no limit by default, because all clients behind a proxy share one address.
         package var connectionsPerAddress: Int?
-        /// Whether a connection beyond the limit takes the place of the one that would time out first instead.
+        /// Whether a connection beyond the limit takes the place of an idle one instead.
         package var evictsIdle = false
 
         package init(connectionsMax: Int, connectionsPerAddress: Int? = nil, evictsIdle: Bool = false) {
@@ -22,12 +22,16 @@ package final class StreamPort: Port {
 
     /// The label of the port's metrics.
     package let name: String
-    package var limits: Limits
+    package var limits: Limits {
+        didSet { places.limit = limits.connectionsMax }
+    }
     /// Whether the clients have all rights.
     package var isAdmin: Bool
     package let gateway: Gateway
     package let log: Logger
-    package var tls: ServerTLS.Port?
+    package var tls: ServerTLS.Port? {
+        didSet { places.bytesEach = OverloadLimits.connectionBytes + (tls == nil ? 0 : OverloadLimits.tlsBytes) }
+    }
     package var acceptsHTTP2 = false
     package var threads: IOThreads?
     package var handshakes = HandshakeQueue()
@@ -36,10 +40,11 @@ package final class StreamPort: Port {
     private let frontEnd: any FrontEnd
     private let listener: Listener
     private let queues = ChannelQueues()
-    /// The number of connections from each address, without those in the reserve.
+    /// The number of connections from each address, without those beyond the limit for an address.
     private var addresses: [String: Int] = [:]
     /// The connections accepted beyond a limit, oldest first.
     private var reserve: [StreamLink] = []
+    private let places: MemberPool
     private var wheel: TimingWheel
 
     package init(
@@ -52,14 +57,22 @@ package final class StreamPort: Port {
         isAdmin = listener.isLocal
         self.gateway = gateway
         self.log = log
+        places = gateway.pools.add(
+            "connections on its \(name) port", .connections, limit: limits.connectionsMax,
+            bytesEach: OverloadLimits.connectionBytes)
         wheel = TimingWheel(now: gateway.now)
     }
 
     package var count: Int { links.count }
+    /// How many connections one user can have, which the member's memory may lower.
+    package var connectionsMax: Int {
+        limits.evictsIdle ? places.limit : min(places.limit, gateway.pools.memory.limit / places.bytesEach)
+    }
     package var hasRunnable: Bool { queues.runnableCount > 0 }
 
     package var descriptorsMax: Int {
-        isAdmin ? 0 : limits.connectionsMax + (limits.evictsIdle ? 0 : ServerLimits.reserveConnectionsMax)
+        isAdmin
+            ? 0 : limits.connectionsMax + (limits.evictsIdle ? 0 : places.margin + ServerLimits.reserveConnectionsMax)
     }
 
     package var nextDeadline: UInt64 {
@@ -76,7 +89,9 @@ package final class StreamPort: Port {
 
     private func accept(_ socket: consuming StreamSocket) {
         let address = socket.remoteHost?.description
-        let origin = Channel.Origin(address: address, isAdmin: isAdmin, excess: makeRoom(for: address))
+        if limits.evictsIdle, links.count >= limits.connectionsMax { evictIdle() }
+        let isCrowded = address.map { addresses[$0, default: 0] >= limits.connectionsPerAddress ?? .max } ?? false
+        let origin = Channel.Origin(address: address, isAdmin: isAdmin, excess: isCrowded ? .address : nil)
         let key = links.reserve()
         guard (try? listener.poller.loop.watch(socket.number, token: token(key), interest: .readable)) != nil else {
             return links.remove(key)
@@ -85,24 +100,33 @@ package final class StreamPort: Port {
         if let tls {
             socket.tls = TLSSession(accepting: tls.source.current, allowsPlaintext: true, acceptsHTTP2: acceptsHTTP2)
         }
-        let link = StreamLink(socket, gateway.open(frontEnd, key: key, from: origin, queues: queues), now: gateway.now)
+        let isShared = !listener.isLocal && !limits.evictsIdle
+        let channel = gateway.open(frontEnd, key: key, from: origin, queues: queues, among: isShared ? places : nil)
+        let link = StreamLink(socket, channel, now: gateway.now)
         links.fill(key, with: link)
-        if origin.excess != nil { reserve.append(link) } else if let address { addresses[address, default: 0] += 1 }
+        if !isCrowded, let address { addresses[address, default: 0] += 1 }
+        if channel.origin.excess != nil { updateReserve(for: link) }
         scheduleCheck(of: link)
     }
 
-    /// Evicts an old connection where necessary, so that silent connections cannot keep a health check out.
-    /// - Returns: the limit that a new connection exceeds.
-    private func makeRoom(for address: String?) -> OverloadReason? {
-        let isFull = links.count - reserve.count >= limits.connectionsMax
-        if limits.evictsIdle {
-            if isFull, let oldest = links.elements.min(by: { deadline(of: $0) < deadline(of: $1) }) { drop(oldest) }
-            return nil
+    /// Closes the connection that would time out first, among those of the address that has most.
+    private func evictIdle() {
+        func rank(_ link: StreamLink) -> (Int, UInt64) {
+            (-addresses[link.channel.origin.address ?? "", default: 0], deadline(of: link))
         }
-        let isCrowded = address.map { addresses[$0, default: 0] >= limits.connectionsPerAddress ?? .max } ?? false
-        guard isFull || isCrowded else { return nil }
-        if reserve.count == ServerLimits.reserveConnectionsMax { timeOut(reserve[0]) }
-        return isFull ? .connections : .address
+        if let idlest = links.elements.min(by: { rank($0) < rank($1) }) { drop(idlest) }
+    }
+
+    /// Moves a connection into the reserve or out of it, as the gateway has decided. The oldest one makes way, so that
+    /// silent connections cannot keep a health check or an administrator out.
+    private func updateReserve(for link: StreamLink) {
+        link.isInReserve = link.channel.origin.excess != nil
+        guard link.isInReserve else { return reserve.removeAll { $0 === link } }
+        if reserve.count == ServerLimits.reserveConnectionsMax {
+            let oldest = reserve[0]
+            if oldest.channel.origin.excess == nil { updateReserve(for: oldest) } else { timeOut(oldest) }
+        }
+        reserve.append(link)
     }
 
     private func token(_ key: UInt64) -> UInt64 { listener.token.rawValue | key }
@@ -130,7 +154,7 @@ package final class StreamPort: Port {
         guard channel.stage != .closed else { return }
         let reads = link.interest.contains(.readable) || link.hasReceivedAhead
         if event.isClosed && !reads { return drop(link) }
-        if link.socket.isHandshaking { return queueHandshake(of: link) }
+        if link.socket.isHandshaking { return queueHandshake(of: link, hasEnded: event.hasEnded, scratch: scratch) }
         if event.isReadable && reads {
             // Under overload, pipelined requests stay in the kernel until the pending one is answered. One read and one
             // send then serve them all.
@@ -204,6 +228,7 @@ package final class StreamPort: Port {
 
     private func flush(_ link: StreamLink) {
         let (channel, now) = (link.channel, gateway.now)
+        if link.isInReserve != (channel.origin.excess != nil) { updateReserve(for: link) }
         // Output that is held back for the next turn must not run into the send timeout.
         let mayWait = now < channel.lastSent + ServerLimits.sendMilliseconds / 2 && channel.stage == .open
         if link.lingersSince != nil || channel.isReadPaused && channel.isRunnable && mayWait && !gateway.isOutOfMemory {
@@ -273,9 +298,11 @@ package final class StreamPort: Port {
 
     func drop(_ link: StreamLink, because reason: String? = nil) {
         gateway.close(link.channel, because: reason)
-        if link.channel.origin.excess != nil {
-            reserve.removeAll { $0 === link }
-        } else if let address = link.channel.origin.address, let count = addresses[address] {
+        gateway.endShare(of: link.channel)
+        if link.isInReserve { reserve.removeAll { $0 === link } }
+        if link.channel.origin.excess != .address, let address = link.channel.origin.address,
+            let count = addresses[address]
+        {
             addresses[address] = count > 1 ? count - 1 : nil
         }
         links.remove(link.channel.key)

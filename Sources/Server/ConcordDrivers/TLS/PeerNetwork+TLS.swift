@@ -4,7 +4,7 @@ package import ConcordReplica
 extension PeerNetwork {
     /// - Returns: false if no connection was waiting.
     package func continueNextHandshake(scratch: borrowing ScratchBuffer, now: UInt64) -> Bool {
-        guard let key = handshakes.next() else { return false }
+        guard let key = handshakes.next(now: now) else { return false }
         if let connection = inbound[key] { receive(on: connection, scratch: scratch, now: now) }
         return true
     }

@@ -56,6 +56,7 @@ package enum TLSFailure: Equatable, Sendable, CustomStringConvertible {
     /// The bytes received so far, until they are enough to recognize the protocol.
     private var prefix: [UInt8]? = []
     private var handshakeBytes = 0
+    private var isAbandoned = false
 
     private var acceptsHTTP2 = false
 
@@ -96,6 +97,12 @@ package enum TLSFailure: Equatable, Sendable, CustomStringConvertible {
         return stage != .failed
     }
 
+    /// Saves the work of a handshake whose client has stopped sending before it got an answer. Plaintext still passes.
+    package func abandonHandshake() {
+        isAbandoned = true
+        if prefix == nil, stage == .handshaking { stage = .failed }
+    }
+
     // MARK: Input
 
     /// Processes bytes from the other side, and appends all plaintext that they complete to `queue`.
@@ -125,6 +132,7 @@ package enum TLSFailure: Equatable, Sendable, CustomStringConvertible {
         prefix = bytes.count < 3 ? bytes : nil
         guard prefix == nil else { return }
         if (bytes[0] == 21 || bytes[0] == 22) && bytes[1] == 3 && bytes[2] != 0 {
+            guard !isAbandoned else { return stage = .failed }
             guard unsafe handle != nil || start(isServer: true, host: "") else { return }
             if acceptsHTTP2 { unsafe concord_tls_accept_http2(handle) }
         } else {

@@ -65,6 +65,20 @@ extension ServerLoop {
         }
     }
 
+    /// Tells the doctor of troubles with peers. A copy that was meant as a new member exits, because it would take its
+    /// original's place at that one's next restart.
+    func checkPeers() {
+        gateway.peerTroubles = peers.findTroubles(now: now)
+        guard isRenamedJoiner, peers.isTakenForCopy else { return }
+        log.error(
+            "join_refused",
+            [
+                ("reason", "the data directory is a copy of that of member \(replica.record.name), which is running"),
+                ("advice", "start a new member with an empty data directory"),
+            ])
+        exit = .configuration
+    }
+
     private func haltFormer() {
         log.error(
             "former_member",

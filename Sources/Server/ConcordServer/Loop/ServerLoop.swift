@@ -40,6 +40,7 @@ final class ServerLoop: MemberOwner {
     var mayWarnOfOpenAccess: Bool
     /// `nil` if the member is not trying to join a cluster.
     var join: JoinThread?
+    let isRenamedJoiner: Bool
     private var hasJoined = false
     private let scratch = ScratchBuffer()
     private var ready: [ReadyDescriptor] = []
@@ -73,6 +74,8 @@ final class ServerLoop: MemberOwner {
         var peerListener: Listener
         var probes: MemberProbes
         var join: JoinThread?
+        /// Whether `--join` comes with another `--name` than the directory's.
+        var isRenamedJoiner: Bool
         var member: Member
     }
 
@@ -96,6 +99,7 @@ final class ServerLoop: MemberOwner {
         probes = components.probes
         checkChanges = CheckChangeLog(canProbe: components.probes.canProbe)
         join = components.join
+        isRenamedJoiner = components.isRenamedJoiner
         member = components.member
         self.now = now
         try components.poller.loop.watch(
@@ -171,6 +175,7 @@ final class ServerLoop: MemberOwner {
             member.step(.directoryLost)
         }
         if let reading = vitals.watch.takeReading() {
+            checkPeers()
             vitals.pass(reading, to: member, certificateExpiry: tls.expiries.map(\.seconds).min(), log: log)
         }
         for completion in storage.takeCompletions() {

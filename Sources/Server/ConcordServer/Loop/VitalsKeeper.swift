@@ -10,7 +10,7 @@ internal import ConcordState
 struct VitalsKeeper {
     private static let loggedFindings: Set = [
         "disk_low", "disk_slow", "memory_high", "table_full", "quota_full", "history_limited", "history_short",
-        "token_expires",
+        "token_expires", "pool_short", "link_one_way",
     ]
 
     let watch: MachineWatch
@@ -51,7 +51,7 @@ struct VitalsKeeper {
         }
         guard gateway.now >= nextDiagnosis else { return }
         nextDiagnosis = gateway.now + ServerLimits.diagnosisMilliseconds
-        let diagnosis = Diagnosis(replica, wallMilliseconds: gateway.wallMilliseconds, namesTokens: true)
+        let diagnosis = Diagnosis(replica, gateway, wallMilliseconds: gateway.wallMilliseconds, namesTokens: true)
         report(diagnosis.findings.filter { VitalsKeeper.loggedFindings.contains($0.id) }, now: gateway.now, log: log)
     }
 

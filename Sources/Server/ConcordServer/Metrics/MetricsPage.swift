@@ -25,7 +25,7 @@ struct MetricsPage {
         addLoad(ingress.gateway)
         addRaft(voters: replica.votersCount)
         addState(replica.state)
-        addCapacity(replica)
+        addCapacity(replica, ingress.gateway)
         addHealth(replica.state, replica.probeMetrics)
         addMember(isReady: ingress.gateway.member.isReady)
         page.begin(.gauge, "concord_certificate_expiry_timestamp_seconds", "When a port's certificate expires.")
@@ -39,10 +39,10 @@ struct MetricsPage {
         page.begin(.gauge, "concord_port_connections", "Open connections of each port.")
         for port in ports { page.sample(port.count, [("port", port.name)]) }
         page.begin(.gauge, "concord_port_connections_limit", "The limit of each port's connections.")
-        for port in ports { page.sample(port.limits.connectionsMax, [("port", port.name)]) }
+        for port in ports { page.sample(port.connectionsMax, [("port", port.name)]) }
         page.add(.gauge, "concord_connections", ports[0].count, "Open client connections.")
         page.add(
-            .gauge, "concord_connections_limit", ports[0].limits.connectionsMax, "The limit of client connections.")
+            .gauge, "concord_connections_limit", ports[0].connectionsMax, "The limit of client connections.")
         page.add(.gauge, "concord_watches", ingress.http.watches.count, "Open watch streams.")
     }
 
@@ -111,7 +111,7 @@ struct MetricsPage {
             "Whether this member's state differs from that of the others.")
     }
 
-    private mutating func addCapacity(_ replica: Replica) {
+    private mutating func addCapacity(_ replica: Replica, _ gateway: Gateway) {
         let (state, own) = (replica.state, replica.memberConditions.first(where: \.isOwn)?.vitals)
         page.add(.gauge, "concord_history_bytes", state.historyBytes, "The size of the history.")
         page.add(.gauge, "concord_history_limit_bytes", state.historyBytesMax, "The limit history_bytes_max in force.")
@@ -124,7 +124,8 @@ struct MetricsPage {
         for table in state.tables { page.sample(table.used, [("table", table.name)]) }
         page.begin(.gauge, "concord_table_limit", "The limit of each bounded table.")
         for table in state.tables { page.sample(table.limit, [("table", table.name)]) }
-        let findings = Diagnosis(replica, wallMilliseconds: SystemClock.wallMilliseconds(), namesTokens: false).findings
+        let findings = Diagnosis(replica, gateway, wallMilliseconds: SystemClock.wallMilliseconds(), namesTokens: false)
+            .findings
         page.begin(.gauge, "concord_findings", "What 'concord doctor' would report from this member.")
         for (labels, group) in Dictionary(grouping: findings, by: { [$0.id, $0.severity.rawValue] }).sorted(by: {
             $0.key.lexicographicallyPrecedes($1.key)

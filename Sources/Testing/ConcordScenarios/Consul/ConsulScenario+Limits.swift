@@ -227,7 +227,8 @@ extension ConsulScenario {
     private func crowd(_ count: Int, _ request: Request, _ body: () throws -> Void) throws {
         var request = request
         request.query.append("token=" + (Caller.admin.token ?? ""))
-        let (bytes, channels) = (request.bytes, (0..<count).map { _ in cluster.port.connect() })
+        let bytes = request.bytes
+        let channels = (0..<count).map { _ in cluster.port.connect(from: Channel.Origin(address: address)) }
         for channel in channels { cluster.port.receive(bytes, on: channel) }
         try wake()
         try body()

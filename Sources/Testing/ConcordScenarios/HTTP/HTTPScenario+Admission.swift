@@ -178,15 +178,15 @@ extension HTTPScenario {
     }
 
     func limitWaits() throws {
+        sharesAddress = true
         _ = try watch("path=/a")
         let claim = Request("POST /v1/locks/a", #"{"lease":"0000000000000001","wait":"1s"}"#)
         let request = pick(Request("GET /v1/watch"), Request("HEAD /v1/kv/a?wait=1s"), claim)
-        var status = cluster.status
-        status.waitingRequests = 7999
-        try pretend(status) { try ask(request, .refused("waits")) }
-        try pretend(status) { try ask(Request("PUT /v1/kv/a"), answering: .failed(.timeout), .timedOut) }
-        status.waitingRequests = 7998
-        try pretend(status) { try ask(request, answering: .failed(.timeout), .timedOut) }
+        gateway.limits.waitsMax = 1
+        try ask(request, .refused("waits"))
+        try ask(Request("PUT /v1/kv/a"), answering: .failed(.timeout), .timedOut)
+        gateway.limits.waitsMax = 2
+        try ask(request, answering: .failed(.timeout), .timedOut)
     }
 
     /// Each route logs at most one slow request a second.

@@ -95,7 +95,8 @@ extension HTTPScenario {
     func lendChannel(_ stub: Stub) throws {
         let http = HTTPFrontEnd(Endpoints(settings: .simulated), stub.gateway)
         var keepAlives: [Bool] = []
-        http.guest = HTTPGuest(stub, largeBodyPaths: [], claims: { _ in true }) { request, channel, _ in
+        http.guest = HTTPGuest(stub, largeBodyPaths: [], claims: { _ in true }, caller: { $1.certificate }) {
+            request, channel, _ in
             keepAlives.append(request.keepAlive)
             stub.gateway.handOver(channel, to: stub)
         }

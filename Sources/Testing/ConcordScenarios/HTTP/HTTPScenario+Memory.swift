@@ -20,6 +20,7 @@ extension HTTPScenario {
 
     /// Requests of up to 4 KiB are always taken, and urgent ones may fill the budget one and a half times.
     func limitRequestBytes() throws {
+        sharesAddress = true
         let (hog, link, taken) = (try connect(), try connect(), pick(100, 9000))
         try send(Request("PUT /v1/kv/a", filler(10_000)), on: hog, upTo: taken)
         try require(gateway.buffered.requests == taken, "\(taken) bytes count as \(gateway.buffered.requests)")
@@ -40,6 +41,7 @@ extension HTTPScenario {
 
     /// Requests behind another one cannot be refused in order, so their connection ends.
     func discardPipelined() throws {
+        sharesAddress = true
         let (link, watcher, request) = (try connect(), try watch("path=/a"), Request("GET /v1/cluster"))
         let held = try hold(request, on: link)
         gateway.limits.requestBytesMax = 1000
@@ -163,6 +165,7 @@ extension HTTPScenario {
     }
 
     func limitResponseBytes() throws {
+        sharesAddress = true
         let (unread, small, large) = (try store(20_000), try store(4090), try store(4091))
         let (watcher, gap) = (try watch("scope=subtree"), 1 + random.below(400))
         let (late, early) = (try connect(isDeaf: true), try connect(isDeaf: true))
@@ -206,6 +209,7 @@ extension HTTPScenario {
 
     /// Slow readers make way before a read is refused, also if the budget has run out in the same turn.
     func dropBeforeRefusing() throws {
+        sharesAddress = true
         let node = try store(20_000)
         let (slow, links) = (try leaveUnread(node), [try connect(), try connect()])
         try pass(1000)
@@ -229,6 +233,7 @@ extension HTTPScenario {
 
     /// A read of more than 1 MiB is also refused if the budget has run out while it was encoded.
     func refuseEncodedRead() throws {
+        sharesAddress = true
         let (deaf, link) = (try leaveUnread(store(20_000)), try connect())
         let nodes = try nodes(fillingOutputWith: 0, 1)
         for (large, lack, isRefused) in [(nodes[0], 1, false), (nodes[1], 0, false), (nodes[1], 1, true)] {
@@ -244,6 +249,7 @@ extension HTTPScenario {
 
     /// A full output delays neither the freeing of a discarded request, nor the end of a half-closed connection.
     func fillOutput() throws {
+        sharesAddress = true
         let nodes = try nodes(fillingOutputWith: 0, -1)
         let links = try nodes.map { _ in try connect(isDeaf: true) }
         for (node, link) in zip(nodes, links) { try answer(hold(node.localGet, on: link), .answer(.node(node.node))) }

@@ -31,6 +31,8 @@ final class HTTPScenario: Scenario {
     var records = Records()
     /// Who opens the next connection.
     var identity = Identity.anonymous
+    /// Whether all connections come from one address, so that they are one user of the member's pools.
+    var sharesAddress = false
     /// The status that the front end was given instead of the replica's.
     var pretendedStatus: StatusView?
     var isStopping = false
@@ -88,6 +90,7 @@ final class HTTPScenario: Scenario {
             { [weak channel = link.channel] in channel == nil }
         }
         sharedLink = nil
+        sharesAddress = false
         cluster.holdsRequests = false
         cluster.port.enforcesDeadlines = false
         gateway.limits = OverloadLimits()
@@ -143,7 +146,8 @@ final class HTTPScenario: Scenario {
 
     func connect(isAdmin: Bool = false, excess: OverloadReason? = nil, isDeaf: Bool = false) throws -> Link {
         if gateway.now < cluster.frontEndTime { try cluster.turn() }
-        let origin = Channel.Origin(address: "10.0.0.\(3 + cluster.links.count)", isAdmin: isAdmin, excess: excess)
+        let origin = Channel.Origin(
+            address: "10.0.0.\(sharesAddress ? 3 : 3 + cluster.links.count)", isAdmin: isAdmin, excess: excess)
         let link = Link(cluster.port.connect(from: origin), isAdmin ? .local : identity, gateway)
         if isDeaf { link.allowance = 0 }
         cluster.links.append(link)

@@ -36,7 +36,8 @@ extension ZooKeeperEpisode {
 
     /// While memory is short, a connection may have 4 KiB of requests waiting, each with 256 bytes besides its packet.
     func meetRequestMemory() throws {
-        let (large, small, slow) = (try connect(), try connect(), try connect())
+        let large = try connect()
+        let (small, slow) = (try connect(accept(beside: large)), try connect(accept(beside: large)))
         gateway.limits.requestBytesMax = 8000
         for (link, count, barriers) in [(large, 40, ["read"]), (small, 20, ["read", "read"])] {
             for _ in 0..<count { send(.sync, Jute.text("/"), on: link) }

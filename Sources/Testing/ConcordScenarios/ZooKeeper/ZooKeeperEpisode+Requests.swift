@@ -16,10 +16,11 @@ extension ZooKeeperEpisode {
 
     // MARK: Connections
 
-    /// Each client is in a network of its own.
-    func accept(excess: OverloadReason? = nil) -> Link {
-        let address = "10.\(cluster.links.count).0.1"
-        let origin = Channel.Origin(address: chance(20) ? "::ffff:" + address : address, excess: excess)
+    /// Each client is in a network of its own, unless it is on the machine of another.
+    func accept(excess: OverloadReason? = nil, beside other: Link? = nil) -> Link {
+        let address = other?.address ?? "10.\(cluster.links.count).0.1"
+        let origin =
+            other?.channel.origin ?? Channel.Origin(address: chance(20) ? "::ffff:" + address : address, excess: excess)
         let link = Link(cluster.port.connect(toZooKeeper: true, from: origin), address: address)
         link.session.password = surroundings.lastRandomBytes
         cluster.links.append(link)

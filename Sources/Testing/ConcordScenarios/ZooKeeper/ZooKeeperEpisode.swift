@@ -135,13 +135,15 @@ final class ZooKeeperEpisode: Forking {
     func check() throws {
         try cluster.settle()
         var lines = takeLines()
+        let neighbours = Dictionary(grouping: cluster.links, by: \.address)
         for link in cluster.links {
             if !link.isDeaf { try checkOutput(of: link) }
             let stage = link.channel.stage
             try require(
                 link.mustBeClosed ? stage == .closed : stage == .open || link.isDeaf && stage == .closing,
                 "the connection of \(link.address) is \(stage); the logs have \(lines[link.address] ?? [])")
-            let (own, expected) = (lines.removeValue(forKey: link.address), exchange(&link.expectedLines, with: []))
+            let own = lines.removeValue(forKey: link.address)
+            let expected = neighbours[link.address, default: []].flatMap { exchange(&$0.expectedLines, with: []) }
             try require(own ?? [] == expected, "the logs have \(own ?? []) for \(link.address), not \(expected)")
         }
         try require(lines.isEmpty, "the logs name \(lines.keys.sorted())")

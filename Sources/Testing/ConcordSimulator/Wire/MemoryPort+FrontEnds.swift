@@ -15,7 +15,8 @@ extension MemoryPort {
     package func serveEtcd(budgets: EtcdBudgets = EtcdBudgets()) {
         let etcd = EtcdFrontEnd(settings: .simulated(budgets), gateway)
         serveHTTP().guest = HTTPGuest(
-            etcd, largeBodyPaths: EtcdFrontEnd.largeBodyPaths, claims: EtcdFrontEnd.claims, serve: etcd.serve)
+            etcd, largeBodyPaths: EtcdFrontEnd.largeBodyPaths, claims: EtcdFrontEnd.claims, caller: etcd.caller,
+            serve: etcd.serve)
         add(etcd)
     }
 

@@ -24,6 +24,16 @@ extension ToolDeclaration {
         ])
 }
 
+extension DoctorDocument {
+    /// Adds those of another member's findings that members do not tell each other.
+    fileprivate mutating func addLocal(_ others: [DoctorFinding]) {
+        for finding in others where ["link_one_way", "member_copied", "pool_short"].contains(finding.id) {
+            guard !findings.contains(where: { $0.id == finding.id && $0.subject == finding.subject }) else { continue }
+            findings.insert(finding, at: findings.firstIndex { $0.severity <= finding.severity } ?? findings.count)
+        }
+    }
+}
+
 extension Tool {
     func doctor() async throws(ConcordError) -> ExitCode {
         if let member = parsed[ToolDeclaration.memberToStop] { return try await tellWhetherMayStop(member) }
@@ -76,6 +86,10 @@ extension Tool {
             "mixed_versions", .warning, "\(best.status.name) runs \(best.status.build), which cannot be examined.",
             advice: "Upgrade it: docs/guides/runbooks/upgrade.md. 'concord status' works meanwhile.")
         var report = examined ?? DoctorDocument(member: best.status.name, findings: [tooOld])
+        for member in statuses where member.status.name != report.member {
+            let own = try? await sampler.get(DoctorDocument.self, "/v1/doctor", at: member.endpoint).get()
+            report.addLocal(own?.findings ?? [])
+        }
         if let other = statuses.first(where: { $0.status.clusterID ?? best.status.clusterID != best.status.clusterID })
         {
             let text = "\(other.endpoint) belongs to another cluster than \(best.endpoint). They share no data."

@@ -131,13 +131,9 @@ func optimizedTests(_ name: String, _ dependencies: [Target.Dependency]) -> Targ
     return .testTarget(name: name, dependencies: dependencies, swiftSettings: strict + [wholeModules, testFlags])
 }
 
-/// The tests of a module that has episodes. They may import whatever the scenarios do. SwiftPM recompiles a target only
-/// for its direct dependencies, and code for an outdated layout of the core's values would crash.
+/// The tests of a module that has episodes. They may import whatever the scenarios do.
 func scenarioTests(_ module: String, _ others: [Target.Dependency] = []) -> Target {
-    let core = ["ConcordModel", "ConcordRaft", "ConcordState", "ConcordReplica", "ConcordGateway"].filter {
-        $0 != module
-    }
-    return tests(module + "Tests", (core + [module, "ConcordScenarios"]).map { .target(name: $0) } + others)
+    tests(module + "Tests", [.byName(name: module), "ConcordScenarios"] + others)
 }
 
 let socketsOnly: TargetDependencyCondition? = .when(platforms: [.linux], traits: ["SocketTransport", "AllTransports"])
@@ -256,7 +252,7 @@ let package = Package(
                 "ConcordAPI", "ConcordModel",
                 .target(name: "ConcordHTTP", condition: socketsOnly),
                 .target(name: "ConcordLinux", condition: socketsOnly),
-                .target(name: "ConcordBytes", condition: socketsOnly),
+                "ConcordBytes",
             ]),
         module(
             "ConcordTestKit",
@@ -271,7 +267,7 @@ let package = Package(
             [
                 "ConcordClient", "ConcordBackup", "ConcordAPI", "ConcordModel", "ConcordCommandLine", "CConcordProcess",
                 .target(name: "ConcordLinux", condition: socketsOnly),
-                .target(name: "ConcordBytes", condition: socketsOnly),
+                "ConcordBytes",
                 .target(name: "ConcordZooKeeper", condition: socketsOnly),
                 .target(name: "ConcordProbe", condition: socketsOnly),
             ]),
@@ -396,6 +392,24 @@ let package = Package(
     ],
     swiftLanguageModes: [.v6]
 )
+
+// SwiftPM recompiles a target only if the interface of a direct dependency changes. The layout of a value also follows
+// from the indirect ones, and an incremental build that kept code for the old layout would crash.
+for target in package.targets {
+    func names(_ target: Target) -> [String] {
+        target.dependencies.compactMap { if case .byNameItem(let name, nil) = $0 { name } else { nil } }
+    }
+    var reached = names(target)
+    var position = 0
+    while position < reached.count {
+        let indirect = package.targets.filter { $0.name == reached[position] }.flatMap(names)
+        for name in indirect where name.hasPrefix("Concord") && !reached.contains(name) {
+            reached.append(name)
+            target.dependencies.append(.byName(name: name))
+        }
+        position += 1
+    }
+}
 
 /// These tests wait for real sockets and processes, and some measure them, so they run only through `.ci/test`.
 let realTimeTests = [

@@ -54,7 +54,7 @@ extension ClusterSimulation {
             data, snapshot: restored, listed: listed, peerAddress: member.address, clientURL: "http://\(member.name)",
             build: "simulated", seed: member.random.next(), now: member.clock.milliseconds(now))
         start.snapshots = plan.snapshots
-        start.stateChecks = SimulationPlan.stateChecks
+        if plan.neighbours == nil { start.stateChecks = SimulationPlan.stateChecks }
         start.joins = member.position >= plan.members
         start.featureLevel = member.build.featureLevel
         start.advertisedFeatureLevel = min(member.build.featureLevel, member.build.featureLevelMax ?? .max)

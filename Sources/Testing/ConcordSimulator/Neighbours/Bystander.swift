@@ -10,6 +10,7 @@ struct Bystander {
     func start() {
         holdLock()
         holdSessions()
+        if !neighbourhood.plan.holdsLevel { doChores() }
         let (writer, locker) = (neighbourhood.client("calm"), neighbourhood.client("calm"))
         keep { again in
             let header = neighbourhood.retryHeader(ofClient: neighbourhood.random.chance(percent: 10))
@@ -40,7 +41,8 @@ struct Bystander {
         let grant = NeighbourRequest("POST /v1/leases?timeout=60s", ["ttl": "\(ttlSeconds)s"])
         neighbourhood.demand("a new lease", grant, of: client) { answer in
             let lease = answer.document?["lease"]?.string ?? ""
-            let claim = NeighbourRequest("POST /v1/locks/calm/\(name)?timeout=60s", ["lease": lease])
+            let wait = neighbourhood.random.draw(from: ["0s", "1s"])
+            let claim = NeighbourRequest("POST /v1/locks/calm/\(name)?timeout=60s", ["lease": lease, "wait": wait])
             neighbourhood.demand("a first renewal", [renewal(of: lease)], of: client) {
                 neighbourhood.demand("a new lock", [claim], of: client) { next(lease) }
             }
@@ -92,6 +94,37 @@ struct Bystander {
             NeighbourRequest("PUT /v1/session/create", ["TTL": "\(max(ttl, 10))s"], isConsul: true)
         ) {
             NeighbourRequest("PUT /v1/session/renew/\($0.document?["ID"]?.string ?? "")", isConsul: true)
+        }
+    }
+
+    /// Its own quotas are full too, and the greedy token has had time to fill the state. It then runs a scheduled job,
+    /// replaces a key by another, and gives up a lock of Consul.
+    private func doChores() {
+        let client = neighbourhood.client("calm")
+        let session = NeighbourRequest("PUT /v1/session/create", ["TTL": "1h"], isConsul: true)
+        neighbourhood.demand("a session", session, of: client) { answer in
+            let id = answer.document?["ID"]?.string ?? ""
+            let acquisition = NeighbourRequest("PUT /v1/kv/calm?acquire=\(id)", value: [49], isConsul: true)
+            let steps: [JSON] = [
+                ["op": "put", "path": "/calm/pair/b", "value": "1"], ["op": "delete", "path": "/calm/pair/a"],
+            ]
+            let chores = [
+                NeighbourRequest("POST /v1/txn?timeout=60s", ["then": steps]),
+                NeighbourRequest("PUT /v1/kv/calm?release=\(id)", isConsul: true),
+            ]
+            runJob(with: client, and: [acquisition]) {
+                neighbourhood.after(5_500_000) { runJob(with: client, and: chores) {} }
+            }
+        }
+    }
+
+    private func runJob(with client: NeighbourClient, and others: [NeighbourRequest], then next: @escaping () -> Void) {
+        neighbourhood.demand("a new lease", NeighbourRequest("POST /v1/leases?timeout=60s", ["ttl": "1h"]), of: client)
+        {
+            let lease = $0.document?["lease"]?.string ?? ""
+            let start = NeighbourRequest("POST /v1/schedules/calm/job?timeout=60s", ["lease": lease, "period": "1s"])
+            let end = NeighbourRequest("DELETE /v1/leases/\(lease)?timeout=60s")
+            neighbourhood.demand("a chore", [start] + others + [end], of: client, then: next)
         }
     }
 

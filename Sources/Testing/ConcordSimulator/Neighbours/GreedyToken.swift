@@ -25,16 +25,20 @@ final class GreedyToken {
     private let generator: RequestGenerator
     private var consul: ConsulRequests
     private let large: [UInt8]
+    /// The member that gets all connections, if they are not spread.
+    private let favourite: SimulatedMember?
 
     init(in neighbourhood: Neighbourhood) {
         self.neighbourhood = neighbourhood
         generator = RequestGenerator(seed: neighbourhood.random.next(), .wholeAPI, RequestGenerator.Conditions())
         consul = ConsulRequests(seed: neighbourhood.random.next())
         large = [UInt8](repeating: 120, count: neighbourhood.plan.valueBytes)
+        let members = neighbourhood.simulation.members
+        favourite = neighbourhood.random.chance(percent: 50) ? neighbourhood.random.draw(from: members) : nil
     }
 
     func start(_ habit: GreedyHabit, among count: Int) {
-        let client = neighbourhood.client("greedy")
+        let client = neighbourhood.client("greedy", at: favourite)
         // The pauses keep a run short. A crowd still offers 4 MB or 200 requests a second.
         let pause = UInt64(count * (GreedyHabit.bulk.contains(habit) ? max(large.count / 4, 10_000) : 5000))
         guard [.ephemeralKeys, .renewals, .locks, .lockWaits, .schedules, .instances].contains(habit) else {
@@ -92,7 +96,7 @@ final class GreedyToken {
         case .consulSessions: return NeighbourRequest("PUT /v1/session/create", ["TTL": "1h"], isConsul: true)
         case .zooKeeperSessions: return .zooKeeper(type: 11, [])
         case .renewals:
-            let count = number.isMultiple(of: 20) ? 2000 : 100
+            let count = number.isMultiple(of: 10) ? 2000 : 100
             return NeighbourRequest("POST /v1/leases/keepalive", ["leases": Array(repeating: lease, count: count)])
         case .locks:
             let value = String(decoding: small, as: UTF8.self)

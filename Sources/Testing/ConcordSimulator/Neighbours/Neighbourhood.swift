@@ -37,8 +37,8 @@ final class Neighbourhood {
         simulation.events.schedule(.call { [self] in if !isOver { action() } }, at: simulation.now + microseconds)
     }
 
-    func client(_ token: String?) -> NeighbourClient {
-        let client = NeighbourClient(token, at: random.draw(from: simulation.members), in: self)
+    func client(_ token: String?, at member: SimulatedMember? = nil) -> NeighbourClient {
+        let client = NeighbourClient(token, at: member ?? random.draw(from: simulation.members), in: self)
         allClients.append(client)
         return client
     }
@@ -98,6 +98,11 @@ final class Neighbourhood {
                 NeighbourRequest("PUT /v1/kv/\(token)/key?parents", value: [UInt8](repeating: 48, count: 500)))
         }
         requests.append(NeighbourRequest("PUT /v1/auth/tokens/root", ["roles": ["admin"], "certificate": "root"]))
+        requests += [
+            NeighbourRequest("PUT /v1/kv/calm/pair/a?parents", value: [49]),
+            NeighbourRequest("PUT /v1/quotas?prefix=/calm/pair/", ["keys": 2]),
+            NeighbourRequest("PUT /v1/quotas?prefix=consul:calm", ["written_bytes_per_minute": 10]),
+        ]
         if plan.hasQuota { requests.append(NeighbourRequest("PUT /v1/quotas?prefix=/greedy/", ["bytes": 1000])) }
         demand("the set-up", requests + changeSettings(factor: 1), of: client(nil)) { [self] in
             Bystander(in: self).start()
@@ -115,6 +120,8 @@ final class Neighbourhood {
         for gateway in simulation.members.compactMap(\.running?.gateway) where plan.admitsFew {
             gateway.limits.admittedRequestsMax = 64
             gateway.limits.admittedBytesMax = 2 * plan.valueBytes
+            gateway.limits.requestBytesMax = 6 * plan.valueBytes
+            gateway.limits.waitsMax = 32
         }
         let greedy = GreedyToken(in: self)
         for (habit, count) in plan.crowds {

@@ -47,7 +47,7 @@ def main(_: Namespace) -> None:
     term = status(first, "term")
 
     with ThreadPoolExecutor(14) as pool:
-        work = [[pool.submit(repeat, members[n % 3], "PUT", "/v1/kv/large", bytes(500_000), "app", 0) for n in range(8)],
+        work = [[pool.submit(repeat, members[n % 3], "PUT", "/v1/kv/big", bytes(500_000), "app", 0) for n in range(8)],
                 [pool.submit(repeat, member, "PUT", "/v1/kv/small", b"1", "calm", 0.2) for member in members],
                 [pool.submit(repeat, member, "POST", renewal, None, "calm", 0.2) for member in members]]
         large, small, renewals = ([seconds for one in kind for seconds in one.result()] for kind in work)

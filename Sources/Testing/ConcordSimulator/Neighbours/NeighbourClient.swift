@@ -24,7 +24,7 @@ enum NeighbourRequest {
     }
 }
 
-/// One connection of a token, which its certificate names. It speaks one protocol, with one request at a time.
+/// One connection of a token, which its certificate names. It carries one request at a time.
 final class NeighbourClient {
     struct Answer {
         /// `nil` after a success.
@@ -45,6 +45,7 @@ final class NeighbourClient {
     private var pending: (request: NeighbourRequest, finish: (Answer) -> Void)?
     private var requestsCount = 0
     private var message: WireMessage?
+    private var wasConsul = false
     private var hasSession = false
 
     init(_ token: String?, at member: SimulatedMember, in neighbourhood: Neighbourhood) {
@@ -56,7 +57,10 @@ final class NeighbourClient {
     /// - Parameter patience: the microseconds after which the client gives up, and closes its connection.
     func ask(_ request: NeighbourRequest, patience: UInt64, then finish: @escaping (Answer) -> Void) {
         neighbourhood.simulation.openTurn(of: member)
-        if connection?.channel.stage != .open { connect(for: request) }
+        let isConsul = if case .http(_, true) = request { true } else { false }
+        if exchange(&wasConsul, with: isConsul) != isConsul || connection?.channel.stage != .open {
+            connect(for: request)
+        }
         requestsCount += 1
         pending = (request, finish)
         switch request {

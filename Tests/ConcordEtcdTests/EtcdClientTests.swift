@@ -57,6 +57,14 @@ import Testing
         #expect(etcd.fetch("GET /livez/linearizable_read").status == 404)
     }
 
+    @Test func `the health routes fail at a member that has a leader but cannot read`() {
+        etcd.failReads()
+        for target in ["/health", "/readyz", "/readyz/linearizable_read"] {
+            #expect(etcd.fetch("GET " + target).status == 503)
+        }
+        for target in ["/health?serializable=true", "/livez"] { #expect(etcd.fetch("GET " + target).status == 200) }
+    }
+
     // MARK: HTTP/2
 
     @Test(arguments: [

@@ -92,7 +92,7 @@ import Testing
         let view = Repository.text(of: "Sources/Protocols/ConcordGateway/Member/MemberView.swift")
         let unreadyReasons = view.matches(of: /return "([^"\\]+)"/).map { String($0.output.1) }
         pieces += unreadyReasons
-        #expect(pieces.count >= 20 && unreadyReasons.count == 4)
+        #expect(pieces.count >= 20 && unreadyReasons.count == 5)
         for piece in pieces where !page.contains(piece) {
             Issue.record("\(OperationsTests.page) lacks: \(piece)")
         }

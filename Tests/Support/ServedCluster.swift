@@ -94,6 +94,15 @@ class ServedCluster {
         do { try body() } catch { Issue.record(error) }
     }
 
+    /// Keeps the followers from getting their read barriers until they have noticed. They still hear their leader.
+    func failReads() {
+        scripted.filter = { sent in
+            if case .raft(let message) = sent.message, case .barrierResponse = message.body { false } else { true }
+        }
+        pass(5000)
+        #expect(gateway.member.hasLeader)
+    }
+
     // MARK: Requests
 
     /// Writes the operations in one entry, without a front end.

@@ -18,6 +18,9 @@ package struct Raft: Sendable {
     var deliveredIndex: LogIndex
     var clock: ClusterClock
     var timer: ElectionTimer
+    var stalls = StallRecord()
+    /// It is valid while `termLeader` is set.
+    var leaderPace = LeaderPace()
     /// What this follower's latest acknowledgement told its leader.
     var acknowledged: (term: Term, index: LogIndex, round: UInt64) = (.zero, .zero, 0)
     var campaign = Campaign()

@@ -160,6 +160,8 @@ package struct Output: Sendable {
     package var hungWriteMilliseconds: UInt64?
     /// The followers whose hung disks made this member step down.
     package var hungFollowers: [MemberID] = []
+    /// Whether the leader stalls much more than this follower, which could take over.
+    package var isLeaderLimping = false
     /// Set when role, term or leader changed since the last output.
     package var raftStatus: RaftStatus?
 
@@ -168,7 +170,7 @@ package struct Output: Sendable {
     @inline(__always) var isEmpty: Bool {
         guard messages.isEmpty, committed.isEmpty, readyBarriers.isEmpty, lostBarriers.isEmpty, hungFollowers.isEmpty,
             case .none = write, case .none = abandonedTransfer, case .none = hungWriteMilliseconds,
-            case .none = raftStatus
+            case .none = raftStatus, !isLeaderLimping
         else { return false }
         return true
     }

@@ -31,13 +31,19 @@ extension Replica {
         // Entries are not applied to a diverged state, which a snapshot will replace.
         if isStateDiverged { raftOutput.committed = [] } else { backlog.append(moving: &raftOutput.committed) }
         if !raftOutput.readyBarriers.isEmpty {
-            for barrier in exchange(&raftOutput.readyBarriers, with: []) { reads.ready(barrier) }
+            for barrier in exchange(&raftOutput.readyBarriers, with: []) {
+                reads.ready(barrier)
+                readProbe.ready(barrier)
+            }
         }
         if !raftOutput.lostBarriers.isEmpty {
-            for barrier in exchange(&raftOutput.lostBarriers, with: []) { reads.lost(barrier, now: now) }
+            for barrier in exchange(&raftOutput.lostBarriers, with: []) where !readProbe.lost(barrier, now: now) {
+                reads.lost(barrier, now: now)
+            }
         }
         if let raftStatus = raftOutput.raftStatus.take() { raftStatusChanged(to: raftStatus) }
         if let transfer = raftOutput.abandonedTransfer.take() { transferAbandoned(transfer) }
+        if exchange(&raftOutput.isLeaderLimping, with: false) { offerToLead() }
         if let age = raftOutput.hungWriteMilliseconds.take() { effects.notices.append(.diskHangs(milliseconds: age)) }
         if !raftOutput.hungFollowers.isEmpty {
             effects.notices.append(.followerDisksHang(exchange(&raftOutput.hungFollowers, with: [])))

@@ -39,6 +39,7 @@ extension Replica {
         status.clusterClock = position.clusterClock
         status.appliedIndex = appliedIndex
         status.waitingRequests = waitingCount
+        status.readsFail = readsFail
         status.agreement = agreement
         status.comparedIndex = comparison.comparedIndex
         if status.stateVersion != stateVersion { status.show(summary, version: stateVersion) }

@@ -55,6 +55,7 @@ extension Replica {
         writes.follow(raftStatus.term)
         if writes.hasUnsent { dispatchWrites() }
         if reads.needsBarrier { beginBarrier() }
+        if readProbe.isDue(now: now) { beginReadProbe() }
         processRaftOutput()
     }
 
@@ -90,6 +91,7 @@ extension Replica {
     /// Answers reads last, so that they see this turn's entries and barriers, and the woken polls are among them.
     private mutating func answerRequests() {
         reads.follow(applied: appliedIndex)
+        followReadProbe()
         if reads.hasConfirmed { answerReads() }
         if logBackup.isSet { continueLogBackup() }
     }

@@ -65,9 +65,11 @@ package struct Replica: Sendable {
 
     // Leadership transfers.
     var transfers: TransferTable
+    var takeovers = TakeoverBackoff()
 
     // Reads.
     var reads: ReadTable
+    var readProbe: ReadProbe
     var positionReads: PositionReads
     var logBackup: LogBackup?
 
@@ -129,6 +131,7 @@ package struct Replica: Sendable {
         runs = RunDirectory(boot: start.record.boot, seed: start.seed, now: start.now)
         writes = WriteDispatcher(firstSequence: runs.firstSequence)
         reads = ReadTable(boot: start.record.boot)
+        readProbe = ReadProbe(start.raft)
         transfers = TransferTable(boot: start.record.boot)
         keepAlives = KeepAliveTable(boot: start.record.boot)
         probes = ProbeTable(boot: start.record.boot)
@@ -190,6 +193,7 @@ package struct Replica: Sendable {
         var deadline = writes.nextDeadline
         deadline = min(deadline, reads.nextBarrierAt ?? .max)
         deadline = min(deadline, nextStateCheck)
+        if isFormed { deadline = min(deadline, now + start.raft.turnIntervalMilliseconds) }
         deadline = min(deadline, space.nextDeadline)
         deadline = min(deadline, snapshots.nextDeadline(after: now))
         if tracksLeases { deadline = min(deadline, nextExpiryDeadline(clock: clock)) }

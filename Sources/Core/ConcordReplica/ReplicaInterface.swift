@@ -203,6 +203,8 @@ package enum Notice: Equatable, Sendable {
     case raftStatus(RaftStatus)
     /// A leadership transfer failed and this member is still the leader.
     case transferAbandoned(AbandonedTransfer)
+    /// This member has asked its leader, which keeps stalling, to hand over.
+    case leaderLimps(MemberID)
     /// This member stepped down because a disk operation has been pending for the given time.
     case diskHangs(milliseconds: UInt64)
     /// This member stepped down because it had a quorum only with these followers, whose disks hang.

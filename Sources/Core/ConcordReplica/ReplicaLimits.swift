@@ -123,6 +123,21 @@ package enum ReplicaLimits {
     package static let gatheringMilliseconds: UInt64 = 100
     /// A member's vitals count for this long. They come once a second.
     package static let vitalsValidMilliseconds: UInt64 = 4000
+    /// How often a follower tries a linearizable read, and how long that may take at the least. Together they are the
+    /// default timeout of a request.
+    static let readProbeIntervalMilliseconds: UInt64 = 1000
+    static let readProbePatienceMilliseconds: UInt64 = 4000
+    /// The time between two requests of a follower to a limping leader. It grows beyond the five minutes of the longest
+    /// lease that a change of leader starts again.
+    static let takeoverPauseMilliseconds: ClosedRange<UInt64> = 2500...600_000
+    /// A member that limps within this time of asking for the office has done no better.
+    static let takeoverTrialMilliseconds: UInt64 = 20_000
+    /// A leader leaves a series of stalls out of lease time until they add up to this.
+    static let leaseStallsLeftOutMilliseconds: UInt64 = 1000
+    /// This much time without a stall ends a series.
+    static let leaseStallsApartMilliseconds: UInt64 = 10_000
+    /// No stall counts for more. Followers wait no longer for a leader, so the rest is an outage of the whole cluster.
+    static let leaseStallCountedMillisecondsMax: UInt64 = 2000
     /// The resolution of the event loop's timers.
     static let tickMilliseconds: UInt64 = 10
     /// The change budget of one expiry entry, small enough to apply in a turn. A lease is never split across entries.

@@ -24,7 +24,7 @@ package struct LocalMember: Sendable {
 
         mutating func follow(_ gateway: Gateway) {
             status = gateway.status
-            readiness = gateway.member.isReady ? .ready : Readiness(gateway.member)
+            readiness = gateway.member.isHealthy ? .ready : Readiness(gateway.member)
             access = gateway.member.access
         }
     }

@@ -48,7 +48,7 @@ extension ZooKeeperFrontEnd {
             return "\(word) is not executed because it needs the right cluster:read.\n"
         }
         if word == "envi" { return "Environment:\nzookeeper.version=\(version)\n" }
-        guard let mode = mode(in: state), outageReason == nil else {
+        guard let mode = mode(in: state), outageReason == nil, !gateway.member.status.readsFail else {
             return word == "isro" ? "null" : "This ZooKeeper instance is not currently serving requests\n"
         }
         switch word {

@@ -7,8 +7,6 @@ import ConcordBytes
 struct ElectionTimer: Sendable {
     /// The interval between attempts in a fast election.
     static let fastRetryMilliseconds: UInt64 = 10
-    /// A timer that fires later than this indicates a stall rather than ordinary scheduling delay.
-    static let stallMilliseconds: UInt64 = 10
 
     /// When the next pre-vote starts, unless a leader is heard from first.
     private(set) var deadline: UInt64 = 0
@@ -21,7 +19,7 @@ struct ElectionTimer: Sendable {
     private var quietUntil: UInt64 = 0
     /// How much longer than usual a candidate may wait, because its elections keep failing.
     private var backoff: UInt64 = 0
-    private(set) var margin = TimeoutMargin()
+    var margin = TimeoutMargin()
     private var heardAt: UInt64 = 0
     /// When the leader was last told that its data is arriving.
     private var reportedDataAt: UInt64?
@@ -60,23 +58,22 @@ struct ElectionTimer: Sendable {
     /// - Parameter isSameLeader: whether the previous one came from this leader in this term.
     mutating func heardLeader(now: UInt64, isSameLeader: Bool) {
         margin.record(gap: isSameLeader ? now - heardAt : 0, now: now, settings)
-        trustLeader(now: now, margin: margin.milliseconds)
+        trustLeader(now: now, for: settings.timeouts.silence(margin))
     }
 
-    /// Records a part of a message from the leader. A loaded link is the likeliest to stall, so the rest gets the largest
-    /// margin.
+    /// Records a part of a message from the leader.
     mutating func heardLeaderInPart(now: UInt64) {
         margin.record(gap: now - heardAt, now: now, settings)
-        trustLeader(now: now, margin: settings.marginMillisecondsMax)
+        trustLeader(now: now, for: settings.timeouts.silence(margin, carriesData: true))
     }
 
-    @inline(__always) private mutating func trustLeader(now: UInt64, margin: UInt64) {
+    @inline(__always) private mutating func trustLeader(now: UInt64, for silence: UInt64) {
         heardAt = now
         fastUntil = 0
         backoff = 0
         mayAllowForStall = true
-        leaderActiveUntil = now + timeout + margin
-        restart(now: now + margin)
+        leaderActiveUntil = now + silence
+        set(leaderActiveUntil + randomDelay(from: 0, to: timeout))
     }
 
     /// Returns whether to tell the leader that its data is arriving, which is due once in a heartbeat interval.
@@ -86,9 +83,10 @@ struct ElectionTimer: Sendable {
         return true
     }
 
-    /// Postpones a deadline that passed during a stall, because the leader's messages may be waiting to be read.
+    /// Postpones a deadline that passed during a stall, because the leader's messages may be waiting to be read. That
+    /// happens only once until the leader is heard, so repeated stalls cannot hide a partition.
     mutating func allowForStall(now: UInt64) {
-        guard mayAllowForStall else { return }
+        guard now >= deadline, mayAllowForStall else { return }
         mayAllowForStall = false
         set(now + randomDelay(from: timeout / 2, to: timeout))
     }
@@ -155,7 +153,7 @@ struct ElectionTimer: Sendable {
     mutating func awaitVotes(now: UInt64) {
         guard now < fastUntil else {
             set(now + randomDelay(from: timeout, to: 2 * timeout + backoff))
-            backoff = min(2 * backoff + timeout, settings.marginMillisecondsMax / 2)
+            backoff = min(2 * backoff + timeout, settings.timeouts.retryMax)
             return
         }
         let retry = ElectionTimer.fastRetryMilliseconds

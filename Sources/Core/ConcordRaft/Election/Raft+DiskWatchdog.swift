@@ -4,25 +4,9 @@
 // followers form a quorum on their own (dissertation §10.2.1). Otherwise commits stall, even if another leader could
 // make progress.
 
-extension RaftSettings {
-    /// How long a leader's disk write may take: 2 s or four election timeouts, whichever is longer. This far exceeds a
-    /// healthy fsync, so a latency spike on a shared disk does not cause an election.
-    package var diskHangTimeoutMilliseconds: UInt64 { max(2000, 4 * electionTimeoutMilliseconds) }
-}
-
 extension Raft {
-    /// What is added to a wait for any member's disk, which is probably as slow as this one's: the time of four writes,
-    /// because a vote takes two syncs, and each write may have to wait for the one before.
-    @inline(__always) var diskAllowance: UInt64 {
-        min(4 * persistence.writeMilliseconds, settings.diskAllowanceMillisecondsMax)
-    }
-
-    /// The same for a member that may be gone. One hang of this disk is no reason to wait for such a member.
-    var usualDiskAllowance: UInt64 { min(4 * persistence.usualWriteMilliseconds, diskAllowance) }
-
-    /// A disk that is always slow does not hang.
     @inline(__always) private var diskHangTimeout: UInt64 {
-        settings.diskHangTimeoutMilliseconds + diskAllowance
+        settings.timeouts.hang(write: persistence.writeMilliseconds)
     }
 
     /// Whether this leader's oldest write has timed out while another voter has persisted newer entries. If all disks

@@ -29,7 +29,7 @@ extension Raft {
     /// campaign. That election has not had its chance yet, so this member neither starts nor supports another one.
     private var awaitsDisks: Bool {
         guard !isStoringVote, !campaign.awaited.isEmpty else { return isStoringVote }
-        return now < timer.voteStoredAt + (isVoteSplit ? usualDiskAllowance : 2 * diskAllowance)
+        return now < timer.voteStoredAt + settings.timeouts.votes(persistence, isSplit: isVoteSplit)
     }
 
     /// Whether a quorum has answered this candidate without electing it. A member that is still awaited may be gone.
@@ -41,11 +41,10 @@ extension Raft {
         !isStoringVote && campaign.answered.contains(other) && isVoteSplit
     }
 
-    /// The rival needs up to two timeouts and a round trip to try again, and must then store its vote.
     private var defersToRival: Bool {
         guard let since = contest.deferringSince(id, in: term) else { return false }
-        let allowance = contest.isBestTryingAgain ? diskAllowance : usualDiskAllowance
-        return now < max(since, timer.voteStoredAt) + settings.marginMillisecondsMax / 2 + 2 * allowance
+        let wait = settings.timeouts.rival(persistence, isTrying: contest.isBestTryingAgain)
+        return now < max(since, timer.voteStoredAt) + wait
     }
 
     @inline(__always) var isStoringVote: Bool {

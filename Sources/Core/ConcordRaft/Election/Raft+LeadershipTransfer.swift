@@ -112,7 +112,9 @@ extension Raft {
             return abandonTransfer(.removed)
         }
         if now >= transfer.deadline { return abandonTransfer(.timeIsOver) }
-        if isSilent(position) { return abandonTransfer(.silent) }
+        // After a stall, the target has yet to get a round that it could answer.
+        let hasJustResumed = stalls.endedAt.map { now < $0 + settings.electionTimeoutMilliseconds } ?? false
+        if isSilent(position), !hasJustResumed { return abandonTransfer(.silent) }
         guard leaderState.peers[position].match == log.lastIndex, roundBegan || !transfer.isTimeoutNowSent else {
             return
         }

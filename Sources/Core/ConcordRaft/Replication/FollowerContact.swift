@@ -7,7 +7,7 @@ struct FollowerContact: Sendable {
     private(set) var heardAt: UInt64
     /// How long the latest confirmed round took.
     private(set) var roundTripMilliseconds: UInt64 = 0
-    private var margin: TimeoutMargin
+    var margin: TimeoutMargin
     /// Whether a large message is on its way in either direction, or rounds that waited behind one are.
     private var carriesData = false
     /// Since when the follower has answered heartbeats without a pause, but no append. Only appends wait for its disk.
@@ -19,10 +19,8 @@ struct FollowerContact: Sendable {
         heardAt = now
     }
 
-    /// The election timeout for this follower. A loaded link is the likeliest to stall, so it gets the largest margin.
-    func timeout(_ settings: RaftSettings) -> UInt64 {
-        settings.electionTimeoutMilliseconds + (carriesData ? settings.marginMillisecondsMax : margin.milliseconds)
-    }
+    /// The election timeout for this follower.
+    func timeout(_ settings: RaftSettings) -> UInt64 { settings.timeouts.silence(margin, carriesData: carriesData) }
 
     func isSilent(now: UInt64, _ settings: RaftSettings) -> Bool { now >= heardAt + timeout(settings) }
 

@@ -13,8 +13,6 @@ struct LeaderState: Sendable {
     var transfer: LeadershipTransfer?
     /// When this leader last resumed from a stall; 0 if it has not stalled.
     var resumedAt: UInt64 = 0
-    /// When this leader was last more than a moment late for a heartbeat.
-    var lateAt: UInt64?
     /// Whether this turn began after `quorumContactEnd`.
     var isQuorumOverdue = false
     /// When a pre-vote request last arrived, which shows that some voter is alive and does not hear this leader.
@@ -48,7 +46,7 @@ struct LeaderState: Sendable {
 
     mutating func beginRound(now: UInt64, _ settings: RaftSettings) {
         round += 1
-        roundClock.began(round, now: now, window: settings.electionTimeoutMilliseconds + settings.marginMillisecondsMax)
+        roundClock.began(round, now: now, window: settings.timeouts.silenceMax)
         heartbeatDueAt = now + settings.heartbeatMilliseconds
     }
 

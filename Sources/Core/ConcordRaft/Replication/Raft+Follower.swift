@@ -3,7 +3,7 @@
 extension Raft {
     /// Accepts `member` as the leader of the current term.
     /// - Returns: false if the term already has a different leader, which violates election safety.
-    private mutating func acceptLeadership(from member: MemberID, clusterClock: UInt64) -> Bool {
+    private mutating func acceptLeadership(from member: MemberID, round: UInt64, clusterClock: UInt64) -> Bool {
         guard role != .leader, leader == nil || leader == member else {
             contradictionsCount += 1
             return false
@@ -15,7 +15,9 @@ extension Raft {
             termLeader = member
             contest.end()
             rememberPromise(of: member)
+            leaderPace = LeaderPace(round: round, clock: clusterClock)
         }
+        if leaderPace.heard(round: round, clock: clusterClock, now: now, settings) { leaderStalled() }
         clock.advance(to: clusterClock, in: term, log)
         return true
     }
@@ -32,12 +34,14 @@ extension Raft {
     }
 
     mutating func handleHeartbeat(_ member: MemberID, _ heartbeat: Message.Heartbeat) {
-        guard acceptLeadership(from: member, clusterClock: heartbeat.clusterClock) else { return }
+        guard acceptLeadership(from: member, round: heartbeat.round, clusterClock: heartbeat.clusterClock) else {
+            return
+        }
         send(.heartbeatResponse(.init(round: heartbeat.round)), to: member)
     }
 
     mutating func handleAppend(_ member: MemberID, _ request: Message.AppendRequest) {
-        guard acceptLeadership(from: member, clusterClock: request.clusterClock) else { return }
+        guard acceptLeadership(from: member, round: request.round, clusterClock: request.clusterClock) else { return }
         guard request.previousIndex <= commitIndex || log.term(at: request.previousIndex) == request.previousTerm
         else {
             refuseAppend(from: member, request)

@@ -11,7 +11,7 @@ extension Raft {
         // The first responses may take as long as the votes did.
         var margin = timer.margin
         margin.record(gap: 0, now: now, settings)
-        margin.allow(forDelay: now - timer.voteStoredAt, now: now, settings)
+        margin.allow(forDelay: now - timer.voteStoredAt, since: timer.voteStoredAt, now: now, settings)
         leaderState = LeaderState(
             firstIndex: log.lastIndex.next, clusterClock: clock.start(after: log), uncommittedBytes: uncommittedBytes,
             firstMargin: margin, now: now)
@@ -55,7 +55,7 @@ extension Raft {
     /// the *start* of the latest round that a quorum answered (CheckQuorum, dissertation §6.2), or after its own stall.
     var quorumContactEnd: UInt64 {
         let end = log.configuration.quorumValue { member in
-            if member == id { return now + settings.electionTimeoutMilliseconds + settings.marginMillisecondsMax }
+            if member == id { return now + settings.timeouts.silenceMax }
             return leaderState.position(of: member).map { position in
                 let peer = leaderState.peers[position].contact
                 return max(peer.confirmedAt, leaderState.resumedAt) + peer.timeout(settings)

@@ -38,12 +38,9 @@ extension Raft {
         leaderState.peers[position].contact.dataMoved(now: now)
     }
 
-    /// How long a follower that keeps up may need to store the latest entries and then a vote: an election timeout, and
-    /// what the link and disks like this member's are known to take.
     func replicationTimeout(of position: Int) -> UInt64 {
-        let roundTrips = min(
-            2 * leaderState.peers[position].contact.roundTripMilliseconds, settings.marginMillisecondsMax)
-        return settings.electionTimeoutMilliseconds + roundTrips + diskAllowance
+        let roundTrip = leaderState.peers[position].contact.roundTripMilliseconds
+        return settings.timeouts.catchUp(roundTrip: roundTrip, write: persistence.writeMilliseconds)
     }
 
     /// Moves the follower's next index back to where the logs may match. A rejection is stale, and ignored, if its

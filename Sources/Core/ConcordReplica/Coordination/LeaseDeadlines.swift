@@ -3,11 +3,7 @@ import ConcordModel
 /// The leader's lease expiry deadlines. They are not replicated: a new leader gives a lease its full TTL, or what is
 /// left until its logged deadline, so a leader change can only extend a lease.
 struct LeaseDeadlines: Sendable {
-    /// Lease time in milliseconds. It pauses while the process is stalled, because a stalled leader has not read the
-    /// keep-alives sent in the meantime.
-    private(set) var time: UInt64 = 0
-    private var lastTick: UInt64?
-    private let stepMax: UInt64
+    private var clock: LeaseClock
     /// Every request that arrived by this lease time has been read.
     private var inputReadUntil: UInt64 = 0
     private var lastPollTime: UInt64 = 0
@@ -15,17 +11,15 @@ struct LeaseDeadlines: Sendable {
     /// At least one entry per lease, earliest first. A renewed lease is requeued lazily, when its entry reaches the front.
     private var queue = DeadlineHeap()
 
-    /// - Parameter stepMax: how far lease time may advance in one turn of the loop.
+    /// - Parameter stepMax: the longest time between two turns that is no stall.
     init(stepMax: UInt64) {
-        self.stepMax = stepMax
+        clock = LeaseClock(stepMax: stepMax)
     }
 
     var count: Int { deadlines.count }
+    private var time: UInt64 { clock.time }
 
-    mutating func advance(to now: UInt64) {
-        time += min(now - min(now, lastTick ?? now), stepMax)
-        lastTick = now
-    }
+    mutating func advance(to now: UInt64) { clock.advance(to: now) }
 
     /// Records that all input that arrived before the last socket poll has been passed to the replica.
     mutating func pollCompleted() {

@@ -30,7 +30,7 @@ struct LeaseExpiry: Sendable {
     func isTracking(in term: Term) -> Bool { self.term == term }
 
     /// Forgets all deadlines of earlier terms.
-    /// - Parameter stepMax: how far lease time may advance in one turn of the loop.
+    /// - Parameter stepMax: the longest time between two turns that is no stall.
     mutating func begin(_ term: Term, stepMax: UInt64, now: UInt64) {
         self.term = term
         deadlines = LeaseDeadlines(stepMax: stepMax)

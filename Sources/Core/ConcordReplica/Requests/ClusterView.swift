@@ -89,6 +89,8 @@ package struct StatusView: Equatable, Sendable {
     package var raftStatus: RaftStatus
     package var leaderClientURL: String?
     var leaderlessCause: LeaderlessCause?
+    /// Whether no linearizable read has recently worked at this member.
+    package var readsFail = false
     package var commitIndex: LogIndex
     package var appliedIndex: LogIndex
     package var lastIndex: LogIndex

@@ -121,9 +121,15 @@ struct ReadTable {
         guard needsBarrier, nextBarrierAt == nil, awaitingBarrier.count < ReplicaLimits.barriersInFlightMax else {
             return nil
         }
-        lastBarrier += 1
-        awaitingBarrier.append(Group(barrier: lastBarrier, reads: newReads))
+        let barrier = takeBarrierID()
+        awaitingBarrier.append(Group(barrier: barrier, reads: newReads))
         newReads = []
+        return barrier
+    }
+
+    /// Returns an id that no other barrier of this member has.
+    mutating func takeBarrierID() -> UInt64 {
+        lastBarrier += 1
         return lastBarrier
     }
 

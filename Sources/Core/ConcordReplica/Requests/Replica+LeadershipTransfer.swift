@@ -28,6 +28,7 @@ extension Replica {
     }
 
     mutating func receiveTransferRequest(id: UInt64, target: String?, from sender: MemberID) {
+        if id == TakeoverBackoff.requestID { takeovers.wasAskedInTurn(now: now) }
         send(.transferResponse(id: id, beginTransfer(to: target, for: sender, id: id)), to: sender)
     }
 

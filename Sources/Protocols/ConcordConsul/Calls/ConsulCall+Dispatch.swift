@@ -1,4 +1,6 @@
+import ConcordGateway
 import ConcordModel
+import ConcordReplica
 import ConcordState
 
 extension ConsulCall {
@@ -37,7 +39,9 @@ extension ConsulCall {
         case .listMachines: listMachines()
         case .lookUpAddresses: try lookUpAddresses()
         case .members: try listMembers()
-        case .leader: describe { [self] in GoJSON(leader(in: $0)?.address ?? "") }
+        case .leader:
+            // Probes take a leader's address to mean that this member can serve.
+            describe { [self] in GoJSON(gateway.member.status.readsFail ? "" : leader(in: $0)?.address ?? "") }
         case .peers: describe { .array($0.members.members.filter { $0.role != .learner }.map { GoJSON($0.address) }) }
         }
     }

@@ -14,7 +14,7 @@ extension EtcdCall {
         switch method {
         case .check:
             var answer = Response()
-            answer.add(1, gateway.member.isReady ? 1 : 2)
+            answer.add(1, gateway.member.isHealthy ? 1 : 2)
             reply(answer)
         case .snapshot: sendSnapshot()
         case .moveLeader:

@@ -32,7 +32,8 @@ struct EtcdProbe {
     }
 
     private mutating func reportHealth(_ request: HTTPRequest, _ member: MemberView, _ state: StateMachine) {
-        var reason = member.isReady || request.values(of: "serializable").contains("true") ? "" : "RAFT NO LEADER"
+        var reason = member.isReady ? "RANGE ERROR:etcdserver: request timed out" : "RAFT NO LEADER"
+        if member.isHealthy || request.values(of: "serializable").contains("true") { reason = "" }
         if !member.alarms(in: state).isEmpty, !request.values(of: "exclude").contains("NOSPACE") {
             reason = "ALARM NOSPACE"
         }

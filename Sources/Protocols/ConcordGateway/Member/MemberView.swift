@@ -51,9 +51,13 @@ package struct MemberView: Sendable {
             && status.epoch.rawValue == status.raftStatus.term.rawValue
     }
 
+    /// What the health routes of all protocols report. Requests are tried as soon as the member `isReady`.
+    package var isHealthy: Bool { isReady ? !status.readsFail : false }
+
     /// Why `/readyz` fails.
     package var unreadyReason: String? {
-        if isReady { return nil }
+        if isHealthy { return nil }
+        if isReady { return "no linearizable read has recently worked at this member" }
         if status.clusterID == nil { return "the cluster is not formed yet: some listed members have not been reached" }
         if isDiverged { return "this member's state differs from the others' and is being replaced" }
         if !hasLeader { return "no leader is known" + (status.leaderlessReason.map { ": \($0)" } ?? "") }

@@ -16,6 +16,7 @@ extension ServerLoop {
             log.warning(
                 "leadership_stays",
                 [("to", .text(name(of: transfer.target))), ("reason", "\(transfer.reason)")])
+        case .leaderLimps(let leader): log.warning("leader_limps", [("leader", .text(name(of: leader)))])
         case .diskHangs(let milliseconds):
             log.warning(
                 "disk_hangs",
@@ -176,7 +177,8 @@ extension ServerLoop {
                     ("advice", "check this member's disk"),
                 ])
         case .formed, .raftStatus, .transferAbandoned, .listDiffers, .snapshotInstalled, .snapshotRefused,
-            .snapshotPostponed, .diskHangs, .followerDisksHang, .logLossResolved, .logLossUnrecoverable, .memberStalled:
+            .snapshotPostponed, .diskHangs, .followerDisksHang, .logLossResolved, .logLossUnrecoverable, .memberStalled,
+            .leaderLimps:
             break
         }
     }

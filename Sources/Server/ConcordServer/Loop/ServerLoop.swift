@@ -310,7 +310,7 @@ final class ServerLoop: MemberOwner {
     }
 
     func observeStatus() {
-        let (status, isReady) = (gateway.member.status, gateway.member.isReady)
+        let (status, isReady) = (gateway.member.status, gateway.member.isHealthy)
         metrics.observe(status, nanoseconds: SystemClock.monotonicNanoseconds())
         if isReady && !wasReady {
             log.info("ready", [("revision", .number(status.revision.rawValue))])

@@ -27,7 +27,7 @@ struct MetricsPage {
         addState(replica.state)
         addCapacity(replica, ingress.gateway)
         addHealth(replica.state, replica.probeMetrics)
-        addMember(isReady: ingress.gateway.member.isReady)
+        addMember(isReady: ingress.gateway.member.isHealthy)
         page.begin(.gauge, "concord_certificate_expiry_timestamp_seconds", "When a port's certificate expires.")
         for (port, seconds) in certificates { page.sample(seconds, [("port", port)]) }
     }

@@ -15,6 +15,7 @@ extension ClusterSimulation {
             registerIdentity(of: member)
             // A member that was wiped before the cluster formed is an ordinary member.
             wipedMembers.remove(member.position)
+        case .leaderLimps(let leader): checkLimps(leader, saidBy: member)
         case .listDiffers, .transferAbandoned, .snapshotPostponed, .statesAgreeAgain, .snapshotUnusable, .memberStalled:
             break
         case .diskHangs: coverage.reached(.hungLeaderSteppedDown)

@@ -101,6 +101,12 @@ extension ClusterSimulation {
         for reply in effects.replies { deliver(reply, from: member) }
     }
 
+    /// A turn since this tick was scheduled has usually put the deadline off, and a server would then sleep on.
+    func tickIfDue(_ member: SimulatedMember) {
+        let deadline = min(member.running?.nextDeadline ?? .max, member.ingress?.port.nextDeadline ?? .max)
+        if deadline <= member.clock.milliseconds(now) { endTurn(of: member) } else { scheduleTick(of: member) }
+    }
+
     private func scheduleTick(of member: SimulatedMember) {
         guard let running = member.running else { return }
         let deadline = min(running.nextDeadline, member.ingress?.port.nextDeadline ?? .max)

@@ -213,13 +213,13 @@ package final class ClusterSimulation {
             // Ignore a tick that an earlier deadline has superseded.
             guard let member = runnableMember(member, process, event), member.tickAt == now else { return }
             member.tickAt = nil
-            if !member.isInTurn { endTurn(of: member) }
+            if !member.isInTurn { tickIfDue(member) }
         case .deliver(let message, let from, let id, let member, let process, let connection):
             guard connection == network.connection(from: from, to: member.position),
                 let member = runnableMember(member, process, event)
             else { return }
             guard let message else { return step(member, .peerSending(id)) }
-            receive(message, from: from, id, by: member)
+            if !isWithheld(message, from: member) { receive(message, from: from, id, by: member) }
         case .lost(let peer, let member, let process):
             guard let member = runnableMember(member, process, event) else { return }
             if let leaderContact = member.leaderContact, members[leaderContact.leader].id == peer {

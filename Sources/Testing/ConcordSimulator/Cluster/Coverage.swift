@@ -139,6 +139,8 @@ package enum Sometimes: String, CaseIterable, Sendable {
     case leaderKilledInBadWorld = "a leader was killed while links or disks were slow"
     case snapshotInBadWorld = "a snapshot was sent while links or disks were slow"
     case rollbackNoticed = "a member noticed that its directory was rolled back"
+    case leaderLimped = "a follower asked a limping leader to hand over"
+    case entriesWithheld = "a follower got heartbeats but no entries"
     case directoryRemoved = "the directory of a running member was removed"
     case libraryReplayed = "the library repeated a write that had taken effect"
     case libraryOutcomeUnknown = "the library gave a write up without knowing its outcome"

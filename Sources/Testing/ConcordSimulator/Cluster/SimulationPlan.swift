@@ -147,7 +147,7 @@ package struct SimulationPlan: Sendable {
         self.world = world
         faultyMicroseconds += 10 * (world.syncMicroseconds.upperBound + world.roundTripMicroseconds)
         guard !seed.isMultiple(of: 2) else { return }
-        let plan = EndurancePlan(in: world, &random)
+        let plan = EndurancePlan(in: world, seed: seed, &random)
         endurance = plan
         useLimitsOfProduction(&random)
         faultyMicroseconds = plan.endMicroseconds + plan.promiseMicroseconds + 500_000

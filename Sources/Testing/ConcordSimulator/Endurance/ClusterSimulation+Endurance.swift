@@ -14,6 +14,9 @@ struct Endurance {
         case step(UInt64)
         /// The victim notices that its directory is gone.
         case noticed
+        case stall(SimulatedMember, microseconds: UInt64)
+        /// A lease that nobody renews must be alive, or gone, at this member.
+        case lease(LeaseID, SimulatedMember, isAlive: Bool)
     }
 
     let plan: EndurancePlan
@@ -23,6 +26,7 @@ struct Endurance {
     var isCopyTorn = false
     /// Whether the victim owes no answers any more.
     var isVictimExcused = false
+    var withholdsEntries = false
     /// The term in which the cluster works once its first election is over.
     var settledTerm: Term?
     /// The large messages that have been sent, to notice a second copy.
@@ -67,6 +71,8 @@ extension ClusterSimulation {
             let next = now + plan.endMicroseconds / 25
             if next <= plan.endMicroseconds { events.schedule(.endurance(.requests), at: next) }
         case .step(let number): take(step: number, of: plan)
+        case .stall(let member, let microseconds): stall(member, for: microseconds, plan)
+        case .lease(let lease, let member, let isAlive): check(lease, at: member, isAlive: isAlive)
         case .noticed: if let victim = endurance?.victim { step(victim, .directoryLost) }
         }
     }
@@ -75,7 +81,7 @@ extension ClusterSimulation {
         member.isUp && !(member === endurance?.victim && endurance?.isVictimExcused == true)
     }
 
-    private func demand(at member: SimulatedMember, register: UInt64, value: [UInt8]) {
+    func demand(at member: SimulatedMember, register: UInt64, value: [UInt8]) {
         guard let promise = endurance?.plan.promiseMicroseconds else { return }
         request(at: member, key: .register(register), value: value, timeout: promise / 1000, isOwed: true)
     }
@@ -114,6 +120,7 @@ extension ClusterSimulation {
         if number == 0 {
             let choices = running.filter { $0 !== leader || plan.episode == .removedDirectory }
             endurance?.victim = faultRandom.draw(from: choices)
+            if plan.episode == .limpingLeader, let leader { endurance?.victim = leader }
         }
         guard let victim = endurance?.victim else { return }
         switch (plan.episode, number) {
@@ -129,6 +136,8 @@ extension ClusterSimulation {
             stop(leader)
         case (.plannedStop, 0), (.plannedStop, 3): if let leader { step(leader, .stepDown) }
         case (.revertedCopy, _), (.revertedVolume, _): revert(victim, step: number, of: plan, leader: leader)
+        case (.limpingLeader, _), (.allLimp, _): limp(victim, step: number, of: plan, leader: leader)
+        case (.withheldEntries, _): withholdEntries(from: victim, step: number)
         case (.removedDirectory, 1):
             coverage.reached(.directoryRemoved)
             endurance?.isVictimExcused = true

@@ -16,10 +16,17 @@ struct EndurancePlan: Sendable {
         /// It is copied while the follower runs, as by a snapshot of its volume.
         case revertedVolume
         case removedDirectory
+        /// The leader runs only briefly between stalls.
+        case limpingLeader
+        case allLimp
+        /// A follower gets everything but entries.
+        case withheldEntries
     }
 
     let episode: Episode
     let valueBytes: Int
+    /// The longest stall of a member that limps.
+    let stallMicroseconds: UInt64
     /// Whether the leadership moves before a reverted member starts.
     let movesLeader: Bool
     /// Whether the operator holds the cluster at feature level 4.
@@ -32,8 +39,10 @@ struct EndurancePlan: Sendable {
     static let valuesCount = 3
     static let stepsCount: UInt64 = 5
 
-    init(in world: BadWorld, _ random: inout SeededRandom) {
-        episode = random.draw(from: Episode.allCases)
+    init(in world: BadWorld, seed: UInt64, _ random: inout SeededRandom) {
+        let halfWorking: [Episode] = [.limpingLeader, .allLimp, .withheldEntries]
+        let drawn = random.draw(from: Episode.allCases.filter { !halfWorking.contains($0) })
+        episode = seed % 10 == 1 ? halfWorking[Int(seed / 10 % 3)] : drawn
         let hasValues = episode == .largeValues || episode == .snapshot
         valueBytes = hasValues ? random.draw(from: [100_000, 300_000, 1_000_000]) : 0
         movesLeader = random.chance(percent: 50)
@@ -42,7 +51,11 @@ struct EndurancePlan: Sendable {
         let waits = 12 * (world.syncMicroseconds.upperBound + world.roundTripMicroseconds)
         // A value goes to the leader and from there to the followers. A snapshot has all values.
         let bytes = (episode == .snapshot ? EndurancePlan.valuesCount + 1 : 2) * valueBytes
-        promiseMicroseconds = 10 * timeout + waits + world.microseconds(toSend: bytes)
+        let limps = episode == .limpingLeader || episode == .allLimp
+        stallMicroseconds = limps ? random.draw(from: [300_000, 600_000, 1_400_000]) : 0
+        // Each of the twelve waits may end in a stall. Readiness takes five seconds to follow the reads.
+        let extra = episode == .withheldEntries ? 5_000_000 : 12 * stallMicroseconds
+        promiseMicroseconds = 10 * timeout + waits + extra + world.microseconds(toSend: bytes)
         stepMicroseconds = promiseMicroseconds / 2 + world.microseconds(toSend: valueBytes) + random.below(1_000_000)
     }
 

@@ -31,6 +31,8 @@ package struct Raft: Sendable {
     package internal(set) var leaderLoss: LeaderLoss?
     /// Whether this member has left the protocol, because nothing that it writes is durable any more.
     private(set) var isRetired = false
+    /// Whether this member has given up its office in order to exit. To win it back would cost a second election.
+    package var isLeaving = false
     /// What the peers have shown to be on their disks, except to this member's current leadership.
     var promises: [MemberID: DiskPromise] = [:]
     var leaderState = LeaderState()

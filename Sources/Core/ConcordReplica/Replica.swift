@@ -172,6 +172,9 @@ package struct Replica: Sendable {
         case .directoryLost: leaveConsensus()
         case .resign: raft?.resign()
         case .stepDown: stepDown()
+        case .leaveOffice:
+            raft?.isLeaving = true
+            stepDown()
         case .endWaits:
             polls.endWaits()
             cutPollsShort()

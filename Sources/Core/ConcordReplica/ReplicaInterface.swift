@@ -195,6 +195,8 @@ package enum ReplicaInput: Sendable {
     case endWaits
     /// Sent on SIGTERM. Transfers leadership, or resigns if that fails. Requests are still served.
     case stepDown
+    /// The same, after which this member starts no election.
+    case leaveOffice
 }
 
 /// An event to log for the operator.

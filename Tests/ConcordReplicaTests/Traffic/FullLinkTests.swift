@@ -83,6 +83,23 @@ import Testing
         #expect(cluster.replicas.allSatisfy { $0.status.revision == Revision(3) })
     }
 
+    @Test(arguments: [(5000, true), (7000, false)])
+    func `a transfer waits a bounded time for entries that are arriving`(milliseconds: Int, succeeds: Bool) {
+        let leader = cluster[cluster.leader]
+        cluster.intercept = { $2.lane == .log ? nil : $2 }
+        _ = put(large)
+        leader.inputs.append(.leaveOffice)
+        for _ in 0..<milliseconds / 50 {
+            for follower in followers { cluster[follower].inputs.append(.peerSending(leader.id)) }
+            cluster.pass(50)
+        }
+        #expect(leader.replica.isLeader == succeeds)
+        cluster.intercept = { $2 }
+        cluster.pass(succeeds ? 100 : 3000)
+        #expect(followers.contains { cluster.replicas[$0].isLeader })
+        #expect(leader.status.raftStatus.term == Term(2))
+    }
+
     @Test func `a follower learns of a commit although the log's lane stands still`() {
         report(to: [followers[0]])
         cluster.intercept = { _, _, message in

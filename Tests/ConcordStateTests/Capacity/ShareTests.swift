@@ -42,6 +42,21 @@ import Testing
         arguments: [SharedPool.leases, .probedChecks, .ttlChecks, .machines, .consulNodes, .guards, .topics])
     func `a large table has shares too`(pool: SharedPool) throws { try checkShares(of: pool) }
 
+    @Test(arguments: [5, 6] as [UInt16])
+    func `from level 6, a token's small key can grow a little in a state that another has filled`(level: UInt16) throws
+    {
+        var state = state(withSmall: .reserveBytes, level: level)
+        func put(bytes: Int, as token: String?) -> Bool {
+            state.send(.put(PutOperation(key: Key(text: "/k"), value: Array(repeating: 0, count: bytes))), as: token)
+                .code == nil
+        }
+        #expect(put(bytes: 1, as: "light"))
+        try state.fill(.reserveBytes, as: "greedy")
+        #expect(!put(bytes: 2, as: "greedy") && !put(bytes: 2, as: nil))
+        #expect([2, 1025, 1026].map { put(bytes: $0, as: "light") } == [level == 6, level == 6, false])
+        if level == 6 { _ = try state.grant(as: "light") }
+    }
+
     @Test(.optimized) func `the instances in the margin can still be listed`() throws {
         let machine = try checkShares(of: .instances).machine
         #expect(machine.views().count > StateLimits.instancesMax)

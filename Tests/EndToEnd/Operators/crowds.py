@@ -70,6 +70,21 @@ def main(_: Namespace) -> None:
     for take in (Client.watch, Client.connection):
         for protocol in READS:
             crowd(protocol, take)
+    log_in_beside_silent_connections()
+
+
+def log_in_beside_silent_connections() -> None:
+    """etcd's clients show their token only inside their first request."""
+    member = Member("silent").with_certificate()
+    for path in Path().glob("*.token"):
+        path.unlink()
+    member.start("--memory", str(LIMIT), *port_flags(member, free_port())).ready(5).require_tokens()
+    silent = [connect("http", member, 0, "", 30) for _ in range(850)]
+    for password, is_served in ("wrong", False), (str(member.token), True):
+        client = connect("grpc", member, 0, "", 30)
+        login = protobuf([(1, "name", b"any"), (2, "password", password.encode())])
+        client.send(Request("grpc", "/etcdserverpb.Auth/Authenticate", framed(login)))
+        check(client.receive().is_success == is_served, f"a login beside {len(silent)} silent connections")
 
 
 def crowd(protocol: str, take: Callable[[Client], bool]) -> None:

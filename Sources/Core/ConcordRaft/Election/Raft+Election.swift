@@ -68,7 +68,7 @@ extension Raft {
             if !isStoringVote { repeatVoteRequests() }
             return timer.preVoteBegan(now: now)
         }
-        guard canCampaign else {
+        guard canCampaign, !isLeaving else {
             becomeFollower(of: nil)
             timer.restart(now: now)
             return

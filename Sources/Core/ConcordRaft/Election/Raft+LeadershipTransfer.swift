@@ -46,6 +46,8 @@ struct LeadershipTransfer: Sendable {
     /// When the transfer is abandoned if it has not finished.
     var deadline: UInt64
     var isTimeoutNowSent = false
+    /// The latest deadline that entries on a narrow link can earn it; `nil` until the target reports any.
+    var deadlineMax: UInt64?
 }
 
 extension Raft {
@@ -114,12 +116,23 @@ extension Raft {
         if now >= transfer.deadline { return abandonTransfer(.timeIsOver) }
         // After a stall, the target has yet to get a round that it could answer.
         let hasJustResumed = stalls.endedAt.map { now < $0 + settings.electionTimeoutMilliseconds } ?? false
-        if isSilent(position), !hasJustResumed { return abandonTransfer(.silent) }
+        if isSilent(position), transfer.deadlineMax == nil, !hasJustResumed { return abandonTransfer(.silent) }
         guard leaderState.peers[position].match == log.lastIndex, roundBegan || !transfer.isTimeoutNowSent else {
             return
         }
         leaderState.transfer?.isTimeoutNowSent = true
         send(.timeoutNow(.init(lastIndex: log.lastIndex)), to: transfer.target)
+    }
+
+    /// Gives a target more time while the last entries are arriving there. The leader serves renewals meanwhile, which
+    /// nobody would if it stepped down, and its successor would have to send those entries again.
+    mutating func extendTransfer(to member: MemberID) {
+        guard let transfer = leaderState.transfer, transfer.target == member, !transfer.isTimeoutNowSent,
+            let position = leaderState.position(of: member), leaderState.peers[position].next > log.lastIndex
+        else { return }
+        let deadlineMax = transfer.deadlineMax ?? now + settings.timeouts.arrivalMax
+        leaderState.transfer?.deadlineMax = deadlineMax
+        leaderState.transfer?.deadline = max(transfer.deadline, min(now + settings.timeouts.silenceMax, deadlineMax))
     }
 
     private mutating func abandonTransfer(_ reason: AbandonedTransfer.Reason) {

@@ -42,6 +42,10 @@ struct Timeouts {
         gap > settings.heartbeatMilliseconds + Timeouts.noise ? gap - settings.heartbeatMilliseconds : 0
     }
 
+    /// How long a transfer waits for entries that are on their way, and so holds up all writes. By default that suffices to
+    /// send 1 MiB to two followers over one link of 3 Mbit/s.
+    var arrivalMax: UInt64 { 24 * base }
+
     // MARK: Disks
 
     /// What a wait for any member's disk gets, which is probably as slow as this one's. It is the time of four writes,

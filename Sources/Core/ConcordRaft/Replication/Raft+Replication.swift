@@ -27,7 +27,10 @@ extension Raft {
 
     mutating func handleHeartbeatResponse(from member: MemberID, _ response: Message.HeartbeatResponse) {
         guard role == .leader, let position = leaderState.position(of: member) else { return }
-        guard response != .dataIsArriving else { return followerCarriesData(member) }
+        guard response != .dataIsArriving else {
+            extendTransfer(to: member)
+            return followerCarriesData(member)
+        }
         leaderState.peers[position].contact.answeredHeartbeat(now: now, settings)
         guard leaderState.recordResponse(from: member, round: response.round, now: now, settings) != nil else { return }
         answerConfirmedBarriers()

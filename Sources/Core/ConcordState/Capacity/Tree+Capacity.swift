@@ -62,7 +62,22 @@ extension Tree {
             try reserve.check(after, beyond: settings[.stateNodesMax], in: .reserveNodes, change)
         }
         let added = UInt64(bytesAdded) + created * StateLimits.nodeBytes
+        var reserve = reserve
+        if reserve == .none, created == 0, bytesRemoved > 0, change.stateBytes + added > settings[.stateBytesMax] {
+            reserve = self.reserve(forOverwriteOf: bytesRemoved, by: bytesAdded, settings, change)
+        }
         try change.checkStateSize(added: added, removed: UInt64(bytesRemoved), reserve: reserve, settings)
+    }
+
+    /// A counter or a status must not stop at its next digit because another token has filled the state. So a token's small
+    /// keys may grow while it holds at most an eighth of the reserve, which leaves the rest to locks.
+    @inline(never) private func reserve(
+        forOverwriteOf old: Int, by new: Int, _ settings: ReplicatedSettings, _ change: ChangeContext
+    ) -> Reserve {
+        guard new > old, change.sender.account != .common else { return .none }
+        let level = PoolLevel(pool: .reserveBytes, used: 0, limit: Reserve.bytes(beyond: settings[.stateBytesMax]))
+        let held = charges.holdings.amount(of: change.sender.account, in: level)
+        return Reserve(bodyBytes: new, isTransient: held + UInt64(new - old) <= level.limit / 8)
     }
 
     @inline(__always) func checkQuotas(_ writes: @autoclosure () -> [NodeGrowth], _ change: ChangeContext)

@@ -9,7 +9,9 @@ internal import ConcordState
 extension EtcdCall {
     /// Refuses a call that this member does not serve, before its request is read.
     func admit() {
-        if let reason = channel.origin.excess ?? (hasPlace ? nil : .waits) { return refuse(reason) }
+        // A login has its token in the request, and is judged once that is known.
+        let excess = method == .authenticate && channel.share.isProvisional ? nil : channel.origin.excess
+        if let reason = excess ?? (hasPlace ? nil : .waits) { return refuse(reason) }
         guard method != .check else { return }
         if channel.lacksTLS { return end(GRPCStatus(.unauthenticated, "concord: this port requires TLS")) }
         if gateway.awaitsFirstToken, principal.kind != .local { return end(.lacksFirstToken) }

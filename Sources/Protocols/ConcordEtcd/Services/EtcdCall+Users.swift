@@ -39,6 +39,8 @@ extension EtcdCall {
         guard gateway.member.access.token(of: TokenText.principal(of: token[...])) != nil else {
             return end(.wrongPassword)
         }
+        gateway.attribute(channel, to: TokenText.principal(of: token[...]), asEtcd: true)
+        if let reason = channel.origin.excess { return refuse(reason) }
         reply(at: gateway.member.status.revision.rawValue) { $0.add(2, bytes: token) }
     }
 

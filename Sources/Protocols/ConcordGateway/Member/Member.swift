@@ -125,7 +125,7 @@ package final class Member {
         shutdown.begin(now: gateway.now, leads: leads)
         gateway.stop(.draining)
         step(.endWaits)
-        if leads { step(.stepDown) }
+        if leads { step(.leaveOffice) }
     }
 
     private func continueShutdown(_ owner: any MemberOwner) {

@@ -20,6 +20,7 @@ import Testing
         #expect(pair.dialer.backlogs.contains(PeerBacklog(peer: MemberID(2), lane: .log)))
         var lanes: [PeerLane] = []
         for _ in 0..<5000 where lanes.count < 2 {
+            pair.dialer.flush(now: 0)
             _ = try pair.turn()
             for case .message(_, let message) in exchange(&pair.acceptor.events, with: []) {
                 lanes.append(message.lane)

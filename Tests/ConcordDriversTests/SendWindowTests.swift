@@ -2,6 +2,16 @@ import ConcordDrivers
 import Testing
 
 @Suite struct SendWindowTests {
+    @Test(arguments: [1, 5, 19, 60, 300])
+    func `the limit on unacknowledged bytes lets a wide link reach its rate`(roundTripMilliseconds: Int) {
+        var window = SendWindow()
+        for now: UInt64 in 0..<1000 {
+            let bytes = window.unacknowledgedMax(roundTripMicroseconds: roundTripMilliseconds * 1000)
+            window.record(sent: bytes / (roundTripMilliseconds + 1), now: now)
+        }
+        #expect(window.bytes == 4 << 20)
+    }
+
     @Test func `the window follows what the link has lately carried`() {
         var window = SendWindow()
         var now: UInt64 = 0

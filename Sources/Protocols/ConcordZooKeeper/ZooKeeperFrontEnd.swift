@@ -384,7 +384,7 @@ package final class ZooKeeperFrontEnd: FrontEnd {
             }
             if let outageReason, connection.attachment != nil { refuse(connection, outageReason) }
             if connection.attachment == nil, connection.isParked, changes.isEmpty,
-                now - connection.heardAt >= ZooKeeperLimits.connectMilliseconds
+                now - connection.heardAt >= ZooKeeperLimits.connectMilliseconds(isReady: gateway.member.isReady)
             {
                 refuse(connection, "this member cannot reach a leader")
             }

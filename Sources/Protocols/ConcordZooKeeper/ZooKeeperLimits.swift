@@ -5,6 +5,8 @@ package enum ZooKeeperLimits {
     static let greetingMilliseconds: UInt64 = 10_000
     /// How long a connect request waits for a leader. The client then tries another member.
     static let connectMilliseconds: UInt64 = 1000
+    /// A member whose reads work is only slow, as the others will be if a narrow link is full.
+    static func connectMilliseconds(isReady: Bool) -> UInt64 { isReady ? 5000 : connectMilliseconds }
     /// A connect request has 45 bytes. A stranger gets no more memory than this.
     static let greetingBytesMax = 1024
     /// A packet may exceed `value_bytes_max` by this much. Java clients split `setWatches` at 128 KiB of paths.

@@ -3,12 +3,10 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
-#include <linux/sockios.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -155,11 +153,6 @@ int concord_tune_keepalive(int descriptor, int idle_seconds, int interval_second
         && setsockopt(descriptor, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout, sizeof timeout) < 0)
         return -errno;
     return 0;
-}
-
-int concord_unsent(int descriptor) {
-    int bytes;
-    return ioctl(descriptor, SIOCOUTQNSD, &bytes) < 0 ? -errno : bytes;
 }
 
 int concord_limit_unsent(int descriptor, int bytes) {

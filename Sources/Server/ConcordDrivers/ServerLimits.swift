@@ -35,6 +35,8 @@ package enum ServerLimits {
     package static let peerQueueBytesMax = 64 << 20
     /// The range of a `SendWindow`. The least is one record of TLS, and the most is Linux's largest buffer by default.
     static let peerWindowBytes = (16 << 10)...(4 << 20)
+    /// The longest pause between two looks at a full link. The first is a millisecond.
+    static let acknowledgementPollMillisecondsMax: UInt64 = 10
     package static let connectMilliseconds: UInt64 = 1000
     /// How long a peer may leave data unacknowledged until its connection is closed. The most is for slow links.
     static let unacknowledgedMilliseconds: ClosedRange<UInt64> = 1500...10_000

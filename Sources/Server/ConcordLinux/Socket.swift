@@ -104,8 +104,12 @@ package struct StreamSocket: ~Copyable, Sendable {
             "set the keep-alive of a connection")
     }
 
-    /// The bytes that wait in the kernel, or 0 if it does not tell.
-    package var unsentBytes: Int { Int(max(concord_unsent(descriptor.number), 0)) }
+    /// The bytes that the other side has not acknowledged, those of them that have not even left, and the shortest recent
+    /// round trip. All are 0 if nothing is queued, or if the kernel does not tell.
+    package var sendQueue: (bytes: Int, unsentBytes: Int, roundTripMicroseconds: Int) {
+        let queue = concord_read_send_queue(descriptor.number)
+        return (Int(queue.unacknowledged_bytes), Int(queue.unsent_bytes), Int(queue.least_round_trip_us))
+    }
 
     /// Makes `send` block once about this many bytes wait in the kernel. Those that are on their way do not count.
     package func limitUnsentBytes(to count: Int) throws(SystemError) {

@@ -18,8 +18,8 @@ def main(_: Namespace) -> None:
     firewall()
 
 
-def doctor(members: Sequence[Member]) -> str:
-    return subprocess.getoutput(f"{PROGRAMS}/concord --endpoints {urls(members)} doctor")
+def doctor(members: Sequence[Member], flags: str = "") -> str:
+    return subprocess.getoutput(f"{PROGRAMS}/concord --endpoints {urls(members)} doctor {flags}")
 
 
 def copy(original: Member, name: str) -> Member:
@@ -73,16 +73,21 @@ def firewall() -> None:
     # The leader has no part in the last of these, and must not be the only one who is asked.
     closed = [(leader, first), (first, second)]
 
-    def change(verb: str) -> None:
-        for source, target in closed:
+    def change(verb: str, links: Sequence[tuple[Member, Member]]) -> None:
+        for source, target in links:
             run("ip", "rule", verb, "from", source.host, "to", target.host, "dport", target.peer_port, "blackhole")
 
-    change("add")
+    change("add", closed)
     texts = [f"{source.name} cannot connect to {target.name} at {target.peer}" for source, target in closed]
     for asked in (members, [first]):
         await_texts(asked, texts)
     equal(doctor(members).count("[link_one_way]"), 2, "the closed directions")
-    change("del")
+    change("del", closed[:1])
+    move = f"{PROGRAMS}/concord --endpoints {urls(members)} leader move {leader.name}"
+    until(lambda: subprocess.getstatusoutput(move)[0] == 0, "the member with two open links leads")
+    until(lambda: doctor(members, f"--stop {second.name}").startswith("Yes"), lambda: doctor(members))
+    until(lambda: doctor(members, f"--stop {leader.name}").startswith("No"), lambda: doctor(members))
+    change("del", closed[1:])
     until(lambda: "error:" not in doctor(members), lambda: doctor(members))
     print("the doctor names each closed direction")
 

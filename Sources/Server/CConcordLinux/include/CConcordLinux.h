@@ -53,7 +53,10 @@ int concord_bind_datagrams(const uint8_t *address, int length);
 int64_t concord_receive_datagram(int descriptor, void *bytes, size_t count, concord_return_path *path);
 int64_t concord_send_datagram(int descriptor, const void *bytes, size_t count, concord_return_path path);
 int concord_tune_keepalive(int descriptor, int idle_seconds, int interval_seconds, int count, int user_timeout_ms);
-int concord_unsent(int descriptor);
+struct concord_send_queue {
+    uint32_t unacknowledged_bytes, unsent_bytes, least_round_trip_us;
+};
+struct concord_send_queue concord_read_send_queue(int descriptor);
 int concord_limit_unsent(int descriptor, int bytes);
 int64_t concord_send(int descriptor, const void *bytes, size_t count);
 int64_t concord_receive(int descriptor, void *bytes, size_t count);

@@ -26,6 +26,9 @@ final class OutboundPeerConnection {
     private var window = SendWindow()
     /// The socket's limit of unsent bytes; 0 until it is set.
     private var socketWindowBytes = 0
+    /// When to look again whether enough is acknowledged, for which the kernel has no event.
+    private(set) var nextFlush = UInt64.max
+    private var refilledAt: UInt64 = 0
     /// Until when the link counts as full but moving, and whether the socket is tuned for that.
     private var loadedUntil: UInt64 = 0
     private var isLoaded = false
@@ -152,15 +155,22 @@ final class OutboundPeerConnection {
 
     /// Sends what waits, and registers for writability if the socket would block.
     func flush(now: UInt64) -> PeerDisconnectReason? {
+        let wasFull = exchange(&nextFlush, with: .max) != .max || interest != .readable
         var blocked = false
         while !blocked, !socket.isHandshaking {
             if output.isEmpty, !outbox.isIdle {
+                let queue = socket.sendQueue
                 // Whatever its limit, the kernel would still fill its last buffer of 64 KiB.
-                blocked = socket.unsentBytes >= window.bytes
-                if !blocked { refill() }
-                if !blocked, interest != .readable {
-                    loadedUntil = now + ServerLimits.unacknowledgedMilliseconds.lowerBound
+                blocked = queue.unsentBytes >= window.bytes
+                if blocked { break }
+                guard queue.bytes < window.unacknowledgedMax(roundTripMicroseconds: queue.roundTripMicroseconds) else {
+                    nextFlush =
+                        now + min(1 + (now - min(now, refilledAt)) / 2, ServerLimits.acknowledgementPollMillisecondsMax)
+                    break
                 }
+                refill()
+                refilledAt = now
+                if wasFull { loadedUntil = now + ServerLimits.unacknowledgedMilliseconds.lowerBound }
             }
             if output.isEmpty { break }
             switch socket.send(from: &output) {

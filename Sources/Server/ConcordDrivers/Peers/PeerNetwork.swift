@@ -86,7 +86,7 @@ package final class PeerNetwork {
         var deadline = handshakes.isEmpty ? UInt64.max : 0
         for link in links {
             if let outbound = link.outbound {
-                deadline = min(deadline, outbound.deadline)
+                deadline = min(deadline, outbound.deadline, outbound.nextFlush)
             } else if !link.isResolving {
                 deadline = min(deadline, link.nextDial)
             }

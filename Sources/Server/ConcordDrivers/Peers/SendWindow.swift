@@ -12,6 +12,10 @@ package struct SendWindow {
 
     package init() {}
 
+    /// How many bytes may be unacknowledged. TCP alone would fill the network's queue, where all lanes wait alike. One
+    /// window for each 10 ms of the empty link's round trip carries more than twice the rate that the window stands for.
+    package func unacknowledgedMax(roundTripMicroseconds: Int) -> Int { bytes * (2 + roundTripMicroseconds / 10_000) }
+
     package mutating func record(sent count: Int, now: UInt64) {
         let present = now / SendWindow.intervalMilliseconds
         if present != interval { sent = (present == interval + 1 ? sent.current : 0, 0) }

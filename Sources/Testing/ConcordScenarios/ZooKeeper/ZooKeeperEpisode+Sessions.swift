@@ -255,7 +255,7 @@ extension ZooKeeperEpisode {
         .outcome(Outcome(revision: cluster.status.revision, verdict: verdict))
     }
 
-    /// A failed read barrier is repeated, and a connect request waits for it for 1 s.
+    /// A failed read barrier is repeated, and a connect request waits for it for 5 s at a member that is ready.
     func failConnect() throws {
         let link = accept()
         greet(on: link)
@@ -264,7 +264,7 @@ extension ZooKeeperEpisode {
         try hold(expecting: ["read"])
         answerHeld(with: .failed(.timeout))
         try hold(expecting: [])
-        try advance(by: 800)
+        try advance(by: 4800)
         try hold(expecting: ["read"])
         try check()
         if fork(30) {

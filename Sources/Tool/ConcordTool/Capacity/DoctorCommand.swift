@@ -142,13 +142,18 @@ extension Tool {
         }
         let findings = try await examine().findings
         let troubled = findings.filter { ["member_stuck", "member_diverged", "disk_full"].contains($0.id) }
+        let closedLinks = findings.filter { $0.id == "link_one_way" }.compactMap(\.subject)
         let goal = before.members.first(where: \.isLeader)?.matchIndex ?? .max
         let voters = cluster.members.filter { $0.role != "learner" }
         let unfit = voters.filter { member in
             let isCurrent =
                 member.silentMilliseconds ?? .max < ToolLimits.stopCheckMilliseconds && member.matchIndex ?? 0 >= goal
+            // Two members that cannot talk count as one.
+            let isSevered = voters.contains { other in
+                other.id != leaving.id && closedLinks.contains("\(other.name) to \(member.name)")
+            }
             return member.id != leaving.id
-                && (!member.isLeader && !isCurrent || troubled.contains { $0.subject == member.name })
+                && (isSevered || !member.isLeader && !isCurrent || troubled.contains { $0.subject == member.name })
         }
         let left = voters.count { $0.id != leaving.id } - unfit.count
         let mayStop = cluster.change == nil && 2 * left > voters.count

@@ -9,7 +9,7 @@ import Testing
             let bytes = window.unacknowledgedMax(roundTripMicroseconds: roundTripMilliseconds * 1000)
             window.record(sent: bytes / (roundTripMilliseconds + 1), now: now)
         }
-        #expect(window.bytes == 4 << 20)
+        #expect(window.carriedBytes == 4 << 20 && window.bytes == 256 << 10)
     }
 
     @Test func `the window follows what the link has lately carried`() {
@@ -22,7 +22,7 @@ import Testing
                 now += 1
                 window.record(sent: bytesPerMillisecond, now: now)
             }
-            #expect(window.bytes == expected)
+            #expect(window.carriedBytes == expected)
         }
         window.record(sent: 1, now: now + 200)
         #expect(window.bytes == 16 << 10)

@@ -35,6 +35,8 @@ package enum ServerLimits {
     package static let peerQueueBytesMax = 64 << 20
     /// The range of a `SendWindow`. The least is one record of TLS, and the most is Linux's largest buffer by default.
     static let peerWindowBytes = (16 << 10)...(4 << 20)
+    /// The most that waits in a socket however wide its link is, because a link can become narrow at any moment.
+    static let peerUnsentBytesMax = 256 << 10
     /// The longest pause between two looks at a full link. The first is a millisecond.
     static let acknowledgementPollMillisecondsMax: UInt64 = 10
     package static let connectMilliseconds: UInt64 = 1000

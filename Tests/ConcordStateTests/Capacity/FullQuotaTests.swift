@@ -92,11 +92,13 @@ import Testing
         let id = ConsulSessionID(
             lease: LeaseID(client.send(.consul(.createSession(session))).revision.rawValue), secret: 1)
         let steps = [
-            ConsulStep(.lock, [0x61], session: id), ConsulStep(.unlock, [0x61], session: id),
+            ConsulStep(.lock, [0x61], session: id),
+            ConsulStep(.unlock, [0x61], value: Array(repeating: 0, count: 3000), session: id),
+            ConsulStep(.unlock, [0x61], session: id),
             ConsulStep(.set, [0x61], value: [1]),
         ]
         let givingUp: RefusalCode? = level == 6 ? nil : .overQuota
-        #expect(steps.map { client.send(.consul(.transaction([$0]))).code } == [nil, givingUp, .overQuota])
+        #expect(steps.map { client.send(.consul(.transaction([$0]))).code } == [nil, .overQuota, givingUp, .overQuota])
         let revision = state.register("1").revision
         #expect([true, true, false].map { state.drain("1", $0).code } == [givingUp, givingUp, .overQuota])
         #expect(state.listed().isEmpty == (level == 6) && state.revision <= revision.next)

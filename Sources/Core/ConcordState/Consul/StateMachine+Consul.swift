@@ -88,7 +88,9 @@ extension Tree {
             let isFirst = seen.insert(key).inserted
             if hasQuotas {
                 var write = NodeGrowth(key, from: isFirst ? old?.bytes.count : 0, to: size)
-                write.isPaced = !(change.hasShares && isFirst && old?.hasLease == true && entry.session == nil)
+                let releases = change.hasShares && isFirst && old?.hasLease == true && entry.session == nil
+                // A release that brings a large new value would be a way around the pace.
+                write.isPaced = !releases || size > max(old?.bytes.count ?? 0, CapacityLimits.reservedNodeBytesMax)
                 writes.append(write)
             }
             areLocks = areLocks && entry.session != nil

@@ -8,13 +8,17 @@ package struct SendWindow {
     private var interval: UInt64 = 0
     private var sent = (previous: 0, current: 0)
     /// A power of two, so that it seldom changes.
-    package private(set) var bytes = ServerLimits.peerWindowBytes.lowerBound
+    package private(set) var carriedBytes = ServerLimits.peerWindowBytes.lowerBound
 
     package init() {}
 
+    package var bytes: Int { min(carriedBytes, ServerLimits.peerUnsentBytesMax) }
+
     /// How many bytes may be unacknowledged. TCP alone would fill the network's queue, where all lanes wait alike. One
     /// window for each 10 ms of the empty link's round trip carries more than twice the rate that the window stands for.
-    package func unacknowledgedMax(roundTripMicroseconds: Int) -> Int { bytes * (2 + roundTripMicroseconds / 10_000) }
+    package func unacknowledgedMax(roundTripMicroseconds: Int) -> Int {
+        carriedBytes * (2 + roundTripMicroseconds / 10_000)
+    }
 
     package mutating func record(sent count: Int, now: UInt64) {
         let present = now / SendWindow.intervalMilliseconds
@@ -23,6 +27,6 @@ package struct SendWindow {
         sent.current += count
         let range = ServerLimits.peerWindowBytes
         let wanted = min(max(max(sent.previous, sent.current) / 4, range.lowerBound), range.upperBound)
-        bytes = 1 << (Int.bitWidth - 1 - wanted.leadingZeroBitCount)
+        carriedBytes = 1 << (Int.bitWidth - 1 - wanted.leadingZeroBitCount)
     }
 }

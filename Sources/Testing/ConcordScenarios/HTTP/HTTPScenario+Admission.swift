@@ -17,7 +17,8 @@ extension HTTPScenario {
         let (capacity, timeout) = (pick(1, 2, 3), pick(400, 1999, 2002, 5000) as UInt64)
         let patience = min(1000, timeout / 2)
         let links = try (0..<capacity + 3).map { _ in try connect() }
-        let limitsCount = fork(50)
+        // A token has a spare place beyond the size, which `AdmissionTests` checks.
+        let limitsCount = fork(50) || gateway.member.access.isEnabled
         let value = String(repeating: "1", count: limitsCount ? 1 : 4096)
         let requests = links.map { _ in Request("PUT /v1/kv\(freshPath())?timeout=\(timeout)ms", value) }
         let size = links[0].size(of: requests[0])

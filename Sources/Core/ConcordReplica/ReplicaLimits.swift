@@ -21,8 +21,11 @@ package enum ReplicaLimits {
     static let firstRoundBytes = 64 << 10
     /// A link that stays full for this long is narrow, and rounds start again at their least size.
     static let roundMilliseconds: UInt64 = 50
-    /// The longest that a round waits for followers that no quorum needs.
+    /// The longest that small writes wait for followers that no quorum needs.
     static let laggardMillisecondsMax: UInt64 = 500
+    /// The same for large ones, in multiples of the time that the quorum took. Half a link needs one, but that time leaves
+    /// out what the sockets took at once.
+    static let laggardRoundsMax: UInt64 = 3
     /// What one caller's keep-alives may have on the way to the leader, counted by their answers: about 1,000 single
     /// ones, or 0.35 s at 3 Mbit/s.
     static let keepAliveBytesPerCaller = 128 << 10

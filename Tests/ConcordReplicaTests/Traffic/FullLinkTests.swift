@@ -51,6 +51,24 @@ import Testing
         #expect(revision(request) == 1)
     }
 
+    /// The quorum has taken 400 ms for its last round.
+    @Test(arguments: [(shared: 0, small: 200, large: 200), (100, 300, 300), (400, 500, 600), (5000, 500, 1200)])
+    func `that wait stands still while keep-alives share the follower's link, within limits`(
+        milliseconds: (shared: Int, small: Int, large: Int)
+    ) {
+        report(to: followers)
+        let requests = [put("small"), put(large)]
+        cluster.pass(400)
+        let shared = [PeerLane.question, .log].map { PeerBacklog(peer: cluster[followers[0]].id, lane: $0) }
+        var waits = [0, 0]
+        for elapsed in stride(from: 0, to: 1500, by: 10) {
+            cluster[cluster.leader].inputs.append(.peerBacklogs(elapsed < milliseconds.shared ? shared : [shared[1]]))
+            cluster.pass(10)
+            for position in 0..<2 where revision(requests[position]) == nil { waits[position] += 10 }
+        }
+        #expect(abs(waits[0] - milliseconds.small) <= 20 && abs(waits[1] - milliseconds.large) <= 20, "\(waits)")
+    }
+
     @Test func `a follower forwards small writes while a large one fills its link`() {
         report(.largeWrite, to: [cluster.leader], at: followers[0])
         let requests = [put(large, at: followers[0]), put("small", at: followers[0])]

@@ -74,10 +74,11 @@ import Testing
         }
     }
 
-    @Test mutating func `renewals do not starve the log`() throws {
-        for id: UInt64 in 0..<1000 { outbox.append(Self.renewal(leases: 1, id: id)) }
-        outbox.append(Self.append(bytes: 2000))
-        #expect(try carry(parts: 40).contains(Self.append(bytes: 2000)))
+    @Test mutating func `the log keeps half of the link beside small and large renewals`() throws {
+        for id: UInt64 in 0..<100 { outbox.append(Self.renewal(leases: id % 2 == 0 ? 480 : 600, id: id)) }
+        outbox.append(Self.append(bytes: 19_500))
+        let arrived = try carry(parts: 50).map(\.lane)
+        #expect(Set(arrived) == [.question, .largeQuestion, .log])
     }
 
     @Test(arguments: 0..<5) mutating func `every message arrives once, in the order of its lane`(seed: UInt64) throws {

@@ -50,6 +50,7 @@ struct WriteDispatcher: Sendable {
     /// Whether a write of this member may be due to be sent, or a follower's waits.
     var hasUnsent: Bool { nextToSend < table.end || !forwarded.isEmpty || holdsBack }
     var holdsBack: Bool { !held.isEmpty }
+    var holdsSmall: Bool { held.hasSmall }
     /// The size of the new and the forwarded writes, which the next proposal will probably have.
     var unsentBytes: Int { forwarded.reduce(newBytes) { $0 + $1.batchedBytes } }
 

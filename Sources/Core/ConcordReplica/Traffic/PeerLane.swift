@@ -13,6 +13,8 @@ package enum PeerLane: UInt8, CaseIterable, Sendable {
     case write, largeWrite
     /// Entries and snapshots, and the messages that must follow them.
     case log
+
+    var isOfQuestions: Bool { self == .question || self == .largeQuestion }
 }
 
 /// A lane whose messages wait because the link to a peer is full.

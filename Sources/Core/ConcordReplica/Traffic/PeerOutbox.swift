@@ -1,6 +1,7 @@
 import ConcordBytes
 
-/// The messages that wait for a full link to one peer. Control messages go first, and the other lanes take turns.
+/// The messages that wait for a full link to one peer. Control messages go first, and the other lanes take turns. The log
+/// has every second turn, so it keeps half of the link.
 package struct PeerOutbox: Sendable {
     package enum Part: Equatable, Sendable {
         case whole(PeerMessage)
@@ -21,6 +22,8 @@ package struct PeerOutbox: Sendable {
     private var lanes = [Lane](repeating: Lane(), count: PeerLane.allCases.count)
     /// The lane whose turn it is, and what it has sent in this turn.
     private var turn = (lane: 0, bytes: 0)
+    /// The lane other than the log that had the latest turn.
+    private var lastBesideLog = 0
     /// The lane of the latest part, which waits too until the link asks for another.
     private var underWay: Int?
     /// Roughly the size of all that waits. It is zero only if nothing does.
@@ -51,11 +54,21 @@ package struct PeerOutbox: Sendable {
         guard bytes > 0 else { return nil }
         let control = Int(PeerLane.control.rawValue)
         if !lanes[control].isEmpty { return take(from: control, atMost: turnBytes).part }
-        while turn.bytes >= turnBytes || lanes[turn.lane].isEmpty { turn = ((turn.lane + 1) % lanes.count, 0) }
+        if turn.bytes >= turnBytes || lanes[turn.lane].isEmpty { turn = (nextLane(), 0) }
         let (part, count) = take(from: turn.lane, atMost: turnBytes)
         turn.bytes += count
         underWay = turn.lane
         return part
+    }
+
+    private mutating func nextLane() -> Int {
+        let log = Int(PeerLane.log.rawValue)
+        guard turn.lane == log || lanes[log].isEmpty else { return log }
+        for step in 1...log where !lanes[(lastBesideLog + step) % log].isEmpty {
+            lastBesideLog = (lastBesideLog + step) % log
+            return lastBesideLog
+        }
+        return log
     }
 
     private mutating func take(from lane: Int, atMost limit: Int) -> (part: Part, count: Int) {

@@ -19,7 +19,9 @@ extension Replica {
         }
         let laggards = laggards
         for follower in laggards { raft?.sendCommitNotice(to: follower) }
-        pacer.observe(isFull: !laggards.isEmpty && raft?.replicatesToQuorum(without: laggards) == false, now: now)
+        let isFull = !laggards.isEmpty && raft?.replicatesToQuorum(without: laggards) == false
+        let isShared = pacer.backlogs.contains { $0.lane.isOfQuestions && laggards.contains($0.peer) }
+        pacer.observe(isFull: isFull, isShared: isShared, now: now)
     }
 
     /// Returns the writes that are proposed or forwarded in this turn.
@@ -27,7 +29,7 @@ extension Replica {
         let allowance = pacer.backlogs.isEmpty ? pacer.allowance(small: true, large: true) : allowanceWithBacklogs()
         let taken = writes.take(allowance, member: record.id, boot: record.boot, now: now)
         if writes.holdsBack, !taken.forwarded.isEmpty || !taken.own.isEmpty {
-            pacer.widen()
+            if allowance.large || writes.holdsSmall { pacer.widen() }
             // The next turn knows whether the links have taken these.
             writes.retry(at: now)
         }
@@ -38,9 +40,9 @@ extension Replica {
         guard isLeader else {
             return pacer.allowance(small: !hasBacklogToLeader(in: .write), large: !hasBacklogToLeader(in: .largeWrite))
         }
-        let awaitsLaggards = !pacer.isFull && now < pacer.waitsUntil && !laggards.isEmpty
-        if awaitsLaggards { writes.retry(at: pacer.waitsUntil) }
-        let hasRoom = !pacer.isFull && !awaitsLaggards
-        return pacer.allowance(small: hasRoom, large: hasRoom)
+        guard !pacer.isFull else { return pacer.allowance(small: false, large: false) }
+        let (smallDue, largeDue) = laggards.isEmpty ? (now, now) : (pacer.grace.endForSmallWrites, pacer.grace.end)
+        if now < largeDue { writes.retry(at: now < smallDue ? smallDue : largeDue) }
+        return pacer.allowance(small: now >= smallDue, large: now >= largeDue)
     }
 }

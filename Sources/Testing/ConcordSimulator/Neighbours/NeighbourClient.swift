@@ -97,7 +97,7 @@ final class NeighbourClient {
         case .zooKeeper:
             frontEnd = ingress.frontEnds.zooKeeper
             let zeros = [UInt8](repeating: 0, count: 16)
-            let head = zeros.prefix(12) + JuteCoding.int(neighbourhood.ttlSeconds * 1000) + zeros.prefix(8)
+            let head = zeros.prefix(12) + JuteCoding.int(neighbourhood.sessionSeconds * 1000) + zeros.prefix(8)
             greeting = JuteCoding.buffer(Array(head) + JuteCoding.buffer(zeros))
         }
         // All share one address, as behind a proxy.

@@ -2,8 +2,6 @@ import ConcordBytes
 
 /// A run without faults in which one token is greedy, so that it is known what another token is owed at any time.
 struct NeighbourPlan: Sendable {
-    static let greedMicroseconds: ClosedRange<UInt64> = 4_000_000...9_000_000
-
     private(set) var world = BadWorld()
     let valueBytes: Int
     /// What the greedy token does, and on how many connections.
@@ -35,6 +33,14 @@ struct NeighbourPlan: Sendable {
         for pool in pools where random.chance(percent: 60) && !holdsLevel { settings.append(pool) }
     }
 
+    /// Keep-alives beside bulk writes slow one follower's log, which shows only as its lag adds up.
+    var greedMicroseconds: ClosedRange<UInt64> {
+        let lags = world.bytesPerSecond < 1_000_000 && has([.renewals]) && has(GreedyHabit.bulk + [.smallPuts])
+        return 4_000_000...(lags ? 24_000_000 : 9_000_000)
+    }
+
+    private func has(_ habits: [GreedyHabit]) -> Bool { crowds.contains { habits.contains($0.habit) } }
+
     // These are the promises of docs/reference/specification.md, "Neighbours".
 
     /// Within this time, a renewal that is not logged succeeds.
@@ -45,10 +51,8 @@ struct NeighbourPlan: Sendable {
 
     private var valueMicroseconds: UInt64 { world.microseconds(toSend: valueBytes) }
 
-    private var questionsMicroseconds: UInt64 {
-        crowds.contains { $0.habit == .renewals } ? 2 * world.microseconds(toSend: 128 << 10) : 0
-    }
+    private var questionsMicroseconds: UInt64 { has([.renewals]) ? 2 * world.microseconds(toSend: 128 << 10) : 0 }
 
     /// The end leaves time for the last requests of the administrator and the bystander.
-    var endMicroseconds: UInt64 { NeighbourPlan.greedMicroseconds.upperBound + 4 * requestMicroseconds }
+    var endMicroseconds: UInt64 { greedMicroseconds.upperBound + 4 * requestMicroseconds }
 }

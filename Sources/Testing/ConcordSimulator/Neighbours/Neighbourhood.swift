@@ -26,12 +26,14 @@ final class Neighbourhood {
         random = SeededRandom(seed: simulation.plan.seed ^ 0x4E45_4947)
         if plan.holdsLevel { for member in simulation.members { member.build.featureLevelMax = 5 } }
         after(1_200_000, setUp)
-        after(NeighbourPlan.greedMicroseconds.lowerBound, beginGreed)
-        after(NeighbourPlan.greedMicroseconds.upperBound, revoke)
+        after(plan.greedMicroseconds.lowerBound, beginGreed)
+        after(plan.greedMicroseconds.upperBound, revoke)
     }
 
     /// A lease that is renewed as promised outlasts this.
     var ttlSeconds: Int { Int(plan.renewalMicroseconds / 1_000_000) * 2 + 2 }
+    /// A client of ZooKeeper trusts a reply for two thirds of its timeout, so a renewal has only the first third.
+    var sessionSeconds: Int { max(ttlSeconds, Int(3 * plan.renewalMicroseconds / 1_000_000) + 1) }
 
     func after(_ microseconds: UInt64, _ action: @escaping () -> Void) {
         simulation.events.schedule(.call { [self] in if !isOver { action() } }, at: simulation.now + microseconds)

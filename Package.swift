@@ -53,7 +53,7 @@ let hotModules = [
 let folders = [
     "Core": [
         "ConcordBytes", "ConcordModel", "ConcordRaft", "ConcordState", "ConcordStorage", "ConcordReplica",
-        "ConcordBackup", "CConcordChecksum",
+        "ConcordBackup", "ConcordCalendar", "CConcordChecksum",
     ],
     "Protocols": [
         "ConcordGateway", "ConcordHTTP", "ConcordAPI", "ConcordEndpoints", "ConcordConsole", "ConcordDNS",
@@ -171,6 +171,7 @@ let package = Package(
         cModule("CConcordTasks"),
         cModule("CConcordChecksum"),
         module("ConcordBytes", ["CConcordChecksum"]),
+        module("ConcordCalendar"),
         module("ConcordModel", ["ConcordBytes"]),
         module("ConcordAPI", ["ConcordModel", "ConcordBytes"]),
         module("ConcordRaft", ["ConcordBytes"]),
@@ -218,7 +219,7 @@ let package = Package(
             "ConcordFrontEnds",
             ["ConcordEndpoints", "ConcordEtcd", "ConcordZooKeeper", "ConcordConsul", "ConcordGateway"]),
         module("ConcordConsole"),
-        module("ConcordLinux", ["CConcordLinux", "ConcordBytes"]),
+        module("ConcordLinux", ["CConcordLinux", "ConcordCalendar", "ConcordBytes"]),
         module("ConcordProbe", ["ConcordHTTP2", "ConcordLinux", "ConcordAPI", "ConcordModel", "ConcordBytes"]),
         module(
             "ConcordEndpoints",
@@ -329,6 +330,7 @@ let package = Package(
 
         tests("RepositoryTests", ["ConcordEndpoints", "ConcordHTTP"]),
         tests("ConcordBytesTests", ["ConcordBytes"]),
+        optimizedTests("ConcordCalendarTests", ["ConcordCalendar", "ConcordLinux", "ConcordBytes"]),
         tests("ConcordModelTests", ["ConcordModel", "ConcordBytes"]),
         tests("ConcordAPITests", ["ConcordAPI", "ConcordModel", "ConcordBytes"]),
         optimizedTests("ConcordRaftTests", ["ConcordRaft", "ConcordBytes"]),

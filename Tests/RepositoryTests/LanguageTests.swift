@@ -6,7 +6,7 @@ import Testing
     static let pure: Set = [
         "ConcordBytes", "ConcordModel", "ConcordRaft", "ConcordState", "ConcordStorage", "ConcordReplica",
         "ConcordBackup", "ConcordHTTP", "ConcordEndpoints", "ConcordAPI", "ConcordSimulator", "ConcordChecker",
-        "ConcordDNS", "ConcordZooKeeper", "ConcordGateway", "ConcordHTTP2", "ConcordScripted",
+        "ConcordDNS", "ConcordZooKeeper", "ConcordGateway", "ConcordHTTP2", "ConcordScripted", "ConcordCalendar",
     ]
 
     /// Constructs that use clocks, randomness, I/O, the environment, threads or the per-process hash seed.

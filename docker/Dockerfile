@@ -9,6 +9,7 @@ FROM swift:6.3-bookworm AS build
 
 RUN apt-get update -q \
     && apt-get install -y -q --no-install-recommends libssl-dev libnghttp2-dev libmimalloc-dev ca-certificates \
+        tzdata \
     && rm -rf /var/lib/apt/lists/* \
     # Put the libraries' archives in a directory that the linker searches first, so that they are linked statically.
     && mkdir /static \
@@ -63,6 +64,8 @@ COPY --from=build /programs/ /usr/local/bin/
 COPY --from=build /lib*.so.* /usr/lib/
 # The base image has no authorities. OpenSSL reads this file unless --ca-file or --tls-ca is given.
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /usr/lib/ssl/cert.pem
+# Members work out the times of scheduled jobs from these files.
+COPY --from=build /usr/share/zoneinfo /usr/share/zoneinfo
 COPY --chmod=0755 docker/health /usr/local/bin/concord-health
 COPY --chmod=0755 docker/backup /usr/local/bin/concord-backup
 

@@ -107,6 +107,25 @@ import Testing
         #expect(story.verdict() == "valid" && story.verdict(retries: true).contains("did not try again"))
     }
 
+    @Test func `each job has periods of its own`() {
+        var story = Story()
+        story.run(2, in: 15)
+        story.note("period", ["job": 1, "period": 10], at: 25_000, for: 5000)
+        #expect(story.verdict() == "Period 10 was undisturbed, but had no run.")
+        story.note("run-start", ["job": 1, "attempt": 11, "token": 11, "period": 10], at: 25_000)
+        #expect(story.verdict() == "valid" && ScheduleChecker.coverage(story.lines.operations)?.started == 4)
+        story.note("run-start", ["job": 1, "attempt": 12, "token": 12, "period": 10], at: 26_000)
+        #expect(story.verdict() == "Period 10 had two starts.")
+    }
+
+    @Test(arguments: [("clock-jump", 14_000, true), ("clock-jump", 16_000, false), ("kill", 14_000, false)])
+    func `only an earlier clock fault excuses a start before its occurrence`(fault: String, time: Int, isValid: Bool) {
+        var story = Story()
+        story.note("run-start", ["attempt": 2, "token": 2, "period": 15, "delay_ms": -1], at: 14_999)
+        story.note("fault", [:], ["name": .text(fault)], at: time, for: 100)
+        #expect(story.verdict() == (isValid ? "valid" : "The run of token 2 started before its occurrence."))
+    }
+
     @Test func `a history that is all faults proves nothing`() {
         var story = Story()
         for period in 5..<14 { story.note("period", ["period": period * 5], at: period * 5000, for: 5000) }

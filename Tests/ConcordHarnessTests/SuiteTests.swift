@@ -19,13 +19,13 @@ import Testing
         let picking = "clock"
         let lengthy = [
             "slow-syncs", "erratic-syncs", "narrow-link", "distant-link", "rollback", "rollback-new-leader", "grpc",
-            "schedule", "schedule-retry", "run-kill", "run-freeze",
+            "schedule", "schedule-retry", "calendar", "calendar-retry", "run-kill", "run-freeze",
         ]
         #expect(listed.subtracting(quick) == Set([picking] + lengthy))
         let singles = SuitePlan.runs(of: "full", seed: 1).filter { $0.nemeses.count == 1 }
         #expect(Set(singles.flatMap { $0.nemeses + [$0.workload] }) == listed)
         let counts = Dictionary(grouping: singles, by: \.workload).mapValues(\.count)
-        #expect(counts.values.allSatisfy { $0 >= 2 } && counts["jobs"] == 16 && singles.count == 82)
+        #expect(counts.values.allSatisfy { $0 >= 2 } && counts["jobs"] == 16 && singles.count == 86)
     }
 
     @Test func `the seed decides the forty different pairs`() {
@@ -34,7 +34,7 @@ import Testing
     }
 
     @Test(arguments: [
-        ("2", ["2"]), ("1-3", ["1", "2", "3"]), ("lock-pause,1", ["1", "19"]), ("130", []), ("upgrade", []),
+        ("2", ["2"]), ("1-3", ["1", "2", "3"]), ("lock-pause,1", ["1", "19"]), ("136", []), ("upgrade", []),
         ("jobs-release", ["80"]),
     ])
     func `a selection keeps the numbers of its runs and prints valid commands`(only: String, numbers: [String]) throws {
@@ -66,7 +66,8 @@ import Testing
     {
         let lines = SuiteCommand(try parse("suite full --seed 1 --dry-run")).run().output.split(separator: "\n")
         let long = lines.filter { $0.contains("--time 5m") }
-        #expect(long.map { $0.split(separator: " ")[3] } == ["schedule", "schedule-retry"])
+        #expect(
+            long.map { $0.split(separator: " ")[3] } == ["schedule", "schedule-retry", "calendar", "calendar-retry"])
         // The command leaves the clocks alone on a machine without libfaketime.
         let faults = SuitePlan.runs(of: "full", seed: 1).filter(\.isLong).map { $0.nemeses.joined(separator: ",") }
         #expect(Set(faults) == ["kill-one,leader-alone,clock-jump,run-kill,run-freeze"])

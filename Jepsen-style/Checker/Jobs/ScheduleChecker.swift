@@ -1,7 +1,8 @@
-/// Checks that a scheduled job starts once in each period or, with retries, is recorded as a success at most once.
+/// Checks that a scheduled job starts once in each period or, with retries, is recorded as a success at most once. An
+/// occurrence of a calendar counts as a period.
 /// docs/reference/histories.md lists the functions.
 package enum ScheduleChecker {
-    /// How much a history has exercised. All but `lost` count periods.
+    /// How much a history has exercised. All but `lost` and `timed` count periods.
     package struct Coverage: Equatable, Sendable {
         package var periods = 0
         package var undisturbed = 0
@@ -9,6 +10,8 @@ package enum ScheduleChecker {
         package var succeeded = 0
         package var retried = 0
         package var lost = 0
+        /// The starts that were compared with the time of their occurrence.
+        package var timed = 0
     }
 
     /// One period in this many must be undisturbed.
@@ -16,11 +19,12 @@ package enum ScheduleChecker {
 
     package static func check(_ operations: [RecordedOperation], retries: Bool) -> Verdict {
         .of { () throws(MalformedHistory) in
-            let history = try ScheduleHistory(operations)
-            let violation =
-                history.repetition(retries: retries) ?? history.falseRecord() ?? history.omission(retries: retries)
-            if let violation { return violation }
-            let coverage = history.coverage
+            let histories = try jobs(in: operations)
+            for history in histories {
+                let wrongRun = history.repetition(retries: retries) ?? history.falseRecord() ?? history.earlyStart()
+                if let violation = wrongRun ?? history.omission(retries: retries) { return violation }
+            }
+            let coverage = coverage(of: histories)
             guard coverage.started > 0, coverage.succeeded > 0 else { throw MalformedHistory("no run has succeeded") }
             guard coverage.undisturbed >= coverage.periods / undisturbedShare else {
                 throw MalformedHistory("only \(coverage.undisturbed) of \(coverage.periods) periods were undisturbed")
@@ -31,7 +35,20 @@ package enum ScheduleChecker {
 
     /// - Returns: `nil` if the history is malformed.
     package static func coverage(_ operations: [RecordedOperation]) -> Coverage? {
-        (try? ScheduleHistory(operations))?.coverage
+        (try? jobs(in: operations)).map(coverage)
+    }
+
+    private static func coverage(of histories: [ScheduleHistory]) -> Coverage {
+        histories.reduce(into: Coverage()) { $1.add(to: &$0) }
+    }
+
+    /// A line without a job belongs to job 0, except that a fault concerns all jobs.
+    private static func jobs(in operations: [RecordedOperation]) throws(MalformedHistory) -> [ScheduleHistory] {
+        let faults = operations.filter { $0.function == "fault" }
+        let jobs = Dictionary(grouping: operations.filter { $0.function != "fault" }) { $0.argument["job"]?.int ?? 0 }
+        var histories: [ScheduleHistory] = []
+        for (_, own) in jobs.sorted(by: { $0.key < $1.key }) { histories.append(try ScheduleHistory(own + faults)) }
+        return histories
     }
 }
 
@@ -53,6 +70,8 @@ private struct ScheduleHistory {
 
     /// For this long after a fault, leases still run out and members still catch up.
     private static let aftermath: Int64 = 5_000_000_000
+    /// Other faults can hold back the answer to a start for this long.
+    private static let answerMax: Int64 = 60_000_000_000
     private static let skipCode = HistoryValue.int(124)
 
     private var starts: [Run] = []
@@ -91,12 +110,19 @@ private struct ScheduleHistory {
 
     private var successes: [Run] { records.filter { $0.result == "succeeded" } }
 
-    var coverage: ScheduleChecker.Coverage {
+    private var clockFaults: [Span] {
+        faults.filter { $0.operation.argument["name"]?.text?.hasPrefix("clock") == true }
+    }
+
+    func add(to coverage: inout ScheduleChecker.Coverage) {
         let byPeriod = Dictionary(grouping: starts, by: \.period)
-        return ScheduleChecker.Coverage(
-            periods: periods.count, undisturbed: undisturbed.count, started: byPeriod.count,
-            succeeded: Set(successes.map(\.period)).count, retried: byPeriod.values.count { $0.count > 1 },
-            lost: records.count { $0.result == "lost" })
+        coverage.periods += periods.count
+        coverage.undisturbed += undisturbed.count
+        coverage.started += byPeriod.count
+        coverage.succeeded += Set(successes.map(\.period)).count
+        coverage.retried += byPeriod.values.count { $0.count > 1 }
+        coverage.lost += records.count { $0.result == "lost" }
+        coverage.timed += starts.count { delay(of: $0) != nil }
     }
 
     // MARK: Safety
@@ -157,6 +183,20 @@ private struct ScheduleHistory {
         return nil
     }
 
+    func earlyStart() -> HistoryViolation? {
+        starts.first { delay(of: $0) ?? 0 < 0 }.map {
+            .of("The run of token \($0.token) started before its occurrence.", [$0.operation])
+        }
+    }
+
+    /// How long after its occurrence a job started. It is `nil` if a leader's wrong clock may have allowed the start.
+    private func delay(of start: Run) -> Int64? {
+        guard let time = start.operation.invokedTime,
+            !clockFaults.contains(where: { $0.time.lowerBound <= time && time - $0.time.upperBound <= Self.answerMax })
+        else { return nil }
+        return start.operation.argument["delay_ms"]?.int
+    }
+
     // MARK: Liveness
 
     private func isNear(_ fault: Span, _ time: ClosedRange<Int64>) -> Bool {
@@ -165,7 +205,7 @@ private struct ScheduleHistory {
 
     /// Periods never go back, so a leader whose clock was ahead also disturbs those that it has jumped to or over.
     private var undisturbed: [(number: Int64, span: Span)] {
-        let jumps = faults.filter { $0.operation.argument["name"]?.text?.hasPrefix("clock") == true }
+        let jumps = clockFaults
         let premature = (starts + records).compactMap { run -> (period: Int64, time: Int64)? in
             guard let time = run.operation.invokedTime, jumps.contains(where: { isNear($0, time...time) }) else {
                 return nil

@@ -67,13 +67,14 @@ extension TestedProperty {
         }
         if Workloads.scheduled.contains(name), let coverage = ScheduleChecker.coverage(history.operations) {
             let once =
-                name == "schedule"
+                !name.hasSuffix("-retry")
                 ? [TestedProperty("no period has two starts", coverage.started)]
                 : [
                     .init("no period has two recorded successes", coverage.succeeded),
                     .init("a failed or lost run is tried again", coverage.retried),
                 ]
-            return once + [.init("an undisturbed period has a run", coverage.undisturbed)]
+            let timed = name.hasPrefix("calendar") ? [TestedProperty("no run starts early", coverage.timed)] : []
+            return once + timed + [.init("an undisturbed period has a run", coverage.undisturbed)]
         }
         let counted = rules.filter { $0.workload == name }.map { rule in
             TestedProperty(rule.name, answers.count { rule.functions.contains($0.function) && rule.isTest($0) })

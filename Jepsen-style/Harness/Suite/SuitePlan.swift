@@ -60,6 +60,7 @@ package enum SuitePlan {
     /// A period takes 5 s, so only the full suite has schedules. Each also gets one long run with all these faults.
     private static let scheduled: KeyValuePairs = [
         "schedule": "run-kill kill-one", "schedule-retry": "run-freeze pause",
+        "calendar": "run-freeze pause", "calendar-retry": "run-kill kill-one",
     ]
     private static let scheduleFaults = ["kill-one", "leader-alone", "clock-jump", "run-kill", "run-freeze"]
 

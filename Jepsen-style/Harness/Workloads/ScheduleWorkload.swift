@@ -1,6 +1,6 @@
 import ConcordChecker
 
-/// Each client is a machine whose cron starts `concord lock --once-per` at the beginning of every period.
+/// Each client is a machine whose cron starts `concord lock` every 5 s, with `--once-per` or `--cron`.
 struct ScheduleWorkload: Workload {
     let retries: Bool
     /// It is `nil` if a history is only checked.

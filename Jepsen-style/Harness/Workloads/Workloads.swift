@@ -21,12 +21,14 @@ enum Workloads {
         "lifetime": "containers, TTL nodes and ephemeral nodes live and go",
         "zookeeper-watch": "ZooKeeper sessions set watches, write, and reconnect with setWatches",
         "grpc": "puts through etcd's API by gRPC, sent again when GOAWAY allows it",
+        "calendar": "five machines ask to run twelve jobs once a minute, with concord lock --cron",
+        "calendar-retry": "the same with --retry",
         "schedule": "five machines ask to run one job every 5 s, with concord lock --once-per",
         "schedule-retry": "the same with --retry",
     ]
 
     static let names = summaries.map(\.key)
-    static let scheduled = ["schedule", "schedule-retry"]
+    static let scheduled = ["schedule", "schedule-retry", "calendar", "calendar-retry"]
     static let mixed = names.prefix { $0 != "mix" }.filter { $0 != "tree" && $0 != "zookeeper" }
 
     /// Whether the clients are processes of `concord`.
@@ -49,6 +51,7 @@ enum Workloads {
         case "mix": 2 * mixed.count
         case "jobs": JobLock.seats.count
         case "schedule", "schedule-retry": ScheduleSite.machinesCount
+        case "calendar", "calendar-retry": ScheduleSite.machinesCount
         case "watch", "topic", "poll", "rights", "lifetime", "zookeeper-watch": 2
         case "reads": ReadsWorkload.Dialect.allCases.count
         default: 1
@@ -77,6 +80,7 @@ enum Workloads {
         case "zookeeper-watch": NotificationWorkload()
         case "grpc": GRPCWorkload()
         case "schedule", "schedule-retry": ScheduleWorkload(retries: name == "schedule-retry")
+        case "calendar", "calendar-retry": ScheduleWorkload(retries: name == "calendar-retry")
         default: RegisterWorkload()
         }
     }

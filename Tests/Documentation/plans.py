@@ -37,6 +37,7 @@ class Plan:
 
 NUMBER = r"\b[0-9a-f]{8,}\b|\d+([.,]\d+)*( ?(ms|s|[KMG]i?B?|B|bytes)\b)?"
 NUMBERS = Rule(varying=NUMBER)
+TIMES = Rule(varying=r"\d{4}-\d\d-\d\dT[\d:+Z]+(-again)?|" + NUMBER)
 REPEATED = Rule(repeated=True)
 SKIPPED = Rule(skipped=True)
 # Any member may lead.
@@ -149,12 +150,12 @@ USES = {
         concord lock --wait 2m /billing -- sh set-state archived
         [ $(psql -XAtc 'SELECT state, token > 1000000000000 FROM invoices, fences') = 'archived|t' ]"""),
     "docs/guides/schedules.md": Plan({
-        "/report -- echo#2": NUMBERS | Rule(code=124),
-        "role set": Rule(after="concord --token-file report.token lock --once-per 1d /report/other -- true"),
-        "schedules show": NUMBERS,
+        "/sync -- echo#2": TIMES | Rule(code=124),
+        "role set": Rule(after="concord --token-file report.token lock --cron @hourly /report/other -- true"),
+        "schedules show": TIMES,
         "-- false": FAILS,
-        "/backup -- echo#2": NUMBERS | Rule(code=124),
-    }, before="secure_cluster; not_near_midnight"),
+        "printenv": TIMES,
+    }, before="secure_cluster; not_near_the_hour"),
     "docs/guides/services.md": Plan({
         "http.server -b": BACKGROUND | Rule(after="await 'curl -f 127.0.0.1:8080'"),
         "service list": REPEATED,

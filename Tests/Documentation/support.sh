@@ -83,8 +83,8 @@ secure_cluster() {
     export CONCORD_CA_FILE=concord-data/tls/ca.crt CONCORD_TOKEN_FILE=concord-data/admin.token
 }
 
-# A daily job that is asked for twice must be asked for on one day. A call counts for the next day from 23:59 on.
-not_near_midnight() { await "[[ \$(date -u +%H%M) != 235[78] ]]"; }
+# An hourly job that is asked for twice must be asked for in one hour. A call in the last 45 s waits for the next.
+not_near_the_hour() { await "[[ \$(date -u +%M%S) < 5830 ]]"; }
 
 # The README's commands are typed in a clone, but must leave their files here. With CONCORD_BIN, they build nothing.
 # shellcheck disable=SC2317 # The page's commands call these functions.

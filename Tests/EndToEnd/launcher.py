@@ -74,6 +74,21 @@ def needs(*packages: str, unless: str | Path | None = None) -> None:
         run("bash", ROOT / ".ci/needs", *packages)
 
 
+def unpack(target: Path, packages: Callable[[], Sequence[str]]) -> None:
+    """Extracts Debian packages without installing them, since an installation may start their servers."""
+    shutil.rmtree(target, ignore_errors=True)
+    target.mkdir(parents=True)
+    with tempfile.TemporaryDirectory() as directory, contextlib.chdir(directory):
+        try:
+            run("apt-get", "download", "-qq", *packages())
+        except AssertionError:
+            # The package lists may be empty or outdated.
+            run("apt-get", "update", "-q")
+            run("apt-get", "download", "-qq", *packages())
+        for package in Path().glob("*.deb"):
+            run("dpkg", "-x", package, target)
+
+
 def virtual_environment(name: str, *requirements: str, python: str = sys.executable) -> Path:
     """Returns a directory under .build in which the pinned requirements are installed."""
     directory = ROOT / ".build" / name

@@ -10,8 +10,8 @@ from argparse import Namespace
 from pathlib import Path
 
 from consumers import HAProxy, answering, fetch, guide
-from launcher import ENVIRONMENT, LOOPBACK, ROOT, Process, check, needs, run, until
-from support import becomes, dig, equal, founders, needs_dig, started, stays, unpack, web_server
+from launcher import ENVIRONMENT, LOOPBACK, ROOT, Process, check, needs, run, unpack, until
+from support import becomes, dig, equal, founders, needs_dig, started, stays, web_server
 
 KEPT, KILLED = "127.0.0.2", "127.0.0.3"
 PORT = 7480

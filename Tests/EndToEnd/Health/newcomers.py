@@ -4,10 +4,10 @@ import os
 from argparse import Namespace
 from pathlib import Path
 
-from launcher import ENVIRONMENT, ROOT, Process, check, run, until
+from launcher import ENVIRONMENT, ROOT, Process, check, run, unpack, until
 from machines import Machine, secure_cluster, token
 from parts import conda_program
-from support import AS_NOBODY, becomes, name_host, unpack
+from support import AS_NOBODY, becomes, name_host
 
 RABBITMQ = ROOT / ".build/rabbitmq"
 JOB = """job "hello" {

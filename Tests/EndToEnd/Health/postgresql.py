@@ -3,7 +3,7 @@ import re
 import signal
 from argparse import Namespace
 
-from launcher import ENVIRONMENT, ROOT, Process, run, until
+from launcher import ENVIRONMENT, ROOT, Process, run, unpack, until
 from support import (
     ALLOW_LOOPBACK,
     AS_NOBODY,
@@ -18,7 +18,6 @@ from support import (
     needs_dig,
     started,
     stays,
-    unpack,
 )
 
 HOST, PORT = "127.0.0.2", 5432

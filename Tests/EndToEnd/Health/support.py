@@ -1,11 +1,8 @@
 """Clusters, backends and lists for the parts of `run`. A part has its own network, so all ports are fixed."""
-import contextlib
 import http.server
 import json
-import shutil
 import ssl
 import sys
-import tempfile
 import threading
 import time
 from collections.abc import Callable, Sequence
@@ -45,21 +42,6 @@ def isolate() -> None:
 def name_host(name: str, address: str) -> None:
     with Path("hosts").open("a") as hosts:
         hosts.write(f"{address} {name}\n")
-
-
-def unpack(target: Path, packages: Callable[[], Sequence[str]]) -> None:
-    """Extracts Debian packages without installing them, since an installation may start their servers."""
-    shutil.rmtree(target, ignore_errors=True)
-    target.mkdir(parents=True)
-    with tempfile.TemporaryDirectory() as directory, contextlib.chdir(directory):
-        try:
-            run("apt-get", "download", "-qq", *packages())
-        except AssertionError:
-            # The package lists may be empty or outdated.
-            run("apt-get", "update", "-q")
-            run("apt-get", "download", "-qq", *packages())
-        for package in Path().glob("*.deb"):
-            run("dpkg", "-x", package, target)
 
 
 def equal(found: object, expected: object, what: str) -> None:

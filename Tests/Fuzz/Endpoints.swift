@@ -86,6 +86,12 @@ private func result(_ body: ReplicaRequest.Body) -> ReplicaReply.Result {
         return applied(OperationResult(status: .leaseGranted, key: .root, node: nil, number: 5000))
     case .write(.lock(.schedule(.start(let start))), _, _):
         return applied(OperationResult(status: .runSkipped, key: .root, node: nil, number: start.callerTime ?? 0))
+    case .write(.lock(.schedule(.startOccurrence(let start))), _, _):
+        precondition(start.excerpt.occurrences.count <= ScheduleLimits.occurrencesMax, "an excerpt is too long")
+        var answer = RunAnswer(.runSkipped, at: start.excerpt.time)
+        answer.period = start.excerpt.time..<start.excerpt.time + 1
+        answer.name = start.named ?? start.excerpt.occurrences.first?.name
+        return .outcome(Outcome(revision: Revision(71), verdict: .applied(answer.results)))
     case .write(.lock(let operation), _, _):
         guard case .acquire(let request) = operation else {
             return applied(OperationResult(status: .lockReleased, key: .root, node: nil))

@@ -2,6 +2,12 @@
 enum ClientLimits {
     /// The maximum number of in-flight writes per client id. The cluster retains this many outcomes per client.
     static let inFlightWritesMax: UInt64 = 1024
+    /// How long a call by calendar waits for an absent cluster. It outlasts restarts, and few calls pile up meanwhile.
+    static let calendarOutageMax = Duration.seconds(600)
+    /// A caller that waits for an occurrence asks this often, in case the leader's clock or the zone has changed.
+    static let calendarPauseMax = Duration.seconds(600)
+    /// It asks this long after an error, which is soon enough for a job of every minute.
+    static let calendarErrorPause = Duration.seconds(10)
     /// The longest allowed call timeout. The cluster remembers a client for ten minutes, so a retry always arrives
     /// while the outcome of the first attempt is still retained.
     static let callMillisecondsMax: Int64 = 60_000

@@ -3,6 +3,8 @@ enum TestKitLimits {
     static let members = 1...7
     /// Keeps all virtual times far from overflow. Longer sleeps never end.
     static let timeMax = Duration.seconds(365 * 24 * 3600)
+    /// The end of the year 9999.
+    static let dateSecondsMax = 253_402_300_799.0
     /// The trace keeps this many of its latest events.
     static let traceEventsMax = 100_000
     /// After this many jobs in a row, time advances although tasks are runnable, so that a loop that only yields ends.

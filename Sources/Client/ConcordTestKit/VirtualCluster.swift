@@ -1,4 +1,5 @@
 public import ConcordClient
+public import Foundation
 import Synchronization
 
 /// A Concord cluster for tests. It runs the server's own consensus, state machine and API in this process, in virtual
@@ -75,6 +76,23 @@ public final class VirtualCluster: Sendable {
 
     /// The virtual time since the cluster was created.
     public var now: Duration { engine.now }
+
+    /// The true date, which the wall clocks of all hosts follow. Every run begins on 1 January 2030 at midnight UTC.
+    public var date: Date {
+        let milliseconds = engine.world.withLock { $0.timeline.wallStart + Int64($0.timeline.milliseconds) }
+        return Date(timeIntervalSince1970: Double(milliseconds) / 1000)
+    }
+
+    /// Makes all wall clocks jump, so that a test of a daily job need not wait for a day.
+    ///
+    /// No virtual time passes, so no lease expires. A client that waits for an occurrence notices within a second.
+    /// - Parameter date: from 1970 to the year 9999.
+    public func setDate(_ date: Date) {
+        precondition((0...TestKitLimits.dateSecondsMax).contains(date.timeIntervalSince1970), "the date is out of range")
+        let milliseconds = Int64((date.timeIntervalSince1970 * 1000).rounded())
+        note("sets the date to \(date.ISO8601Format())")
+        engine.world.withLock { $0.timeline.wallStart = milliseconds - Int64($0.timeline.milliseconds) }
+    }
 
     /// Lets `duration` of virtual time pass.
     /// - Throws: `CancellationError` if the task is cancelled.

@@ -1,4 +1,7 @@
 public import ConcordClient
+import ConcordAPI
+import ConcordGateway
+import ConcordReplica
 import Synchronization
 
 /// A machine in a ``VirtualCluster``: a ``VirtualMember`` or a ``VirtualProcess``.
@@ -14,6 +17,13 @@ public class VirtualHost: @unchecked Sendable {
         self.engine = engine
         self.number = number
         name = engine.world.withLock { $0.hosts[number].name }
+    }
+
+    /// Sets the host's wall clock ahead of ``VirtualCluster/date``, or behind it, by at most 365 days.
+    public func setClockOffset(_ offset: Duration) {
+        let limited = min(max(offset, .zero - TestKitLimits.timeMax), TestKitLimits.timeMax)
+        engine.note("has its wall clock \(limited) ahead", on: number)
+        engine.world.withLock { $0.hosts[number].clockOffset = Int64(limited / .milliseconds(1)) }
     }
 
     /// Freezes the host, like SIGSTOP. It sends and receives nothing and its timers do not fire, but its clock runs on.
@@ -40,6 +50,31 @@ public final class VirtualMember: VirtualHost, @unchecked Sendable {
     public func restart() {
         kill()
         engine.world.withLock { $0.members[number].start() }
+    }
+
+    /// The lines of `/metrics` about schedules; empty while the member is down.
+    package func scheduleMetrics() -> String {
+        engine.world.withLock { world in
+            guard let server = world.members[number].server else { return "" }
+            var page = MetricsText()
+            page.addSchedules(
+                server.replica.state, wallMilliseconds: server.wallMilliseconds, zones: server.gateway.environment.zones)
+            return page.text
+        }
+    }
+
+    /// The ids of the doctor's findings on this member.
+    package func findings() -> [String] {
+        engine.world.withLock { world in
+            guard let server = world.members[number].server else { return [] }
+            return Diagnosis(server.replica, server.gateway, wallMilliseconds: server.wallMilliseconds, namesTokens: true)
+                .findings.map(\.id)
+        }
+    }
+
+    /// Gives a zone the rules of another, in this member's database only.
+    package func replaceZone(_ name: String, with other: String) {
+        engine.world.withLock { $0.members[number].zones.replace(name, with: other) }
     }
 }
 

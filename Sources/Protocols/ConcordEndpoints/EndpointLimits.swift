@@ -4,6 +4,8 @@ package import ConcordHTTP
 package enum EndpointLimits {
     /// The timeout for requests that do not specify one.
     package static let timeoutMillisecondsDefault: UInt64 = 5000
+    /// The coming occurrences that a schedule shows: a week of a weekday job.
+    static let nextTimesCount = 5
     /// A transaction and a registration of these sizes take some milliseconds to parse.
     static let inlineBulkBytesMax = 256 << 10
     static let inlineDocumentBytesMax = 16 << 10

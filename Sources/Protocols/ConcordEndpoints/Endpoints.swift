@@ -132,10 +132,11 @@ package struct Endpoints: Sendable {
         case .changeAccess, .removeAccess: return try changeAccess(endpoint.resource, request, parameters, caller)
         case .checkLive: return .respond(live(request))
         case .checkReady: return .respond(ready(request, localMember))
+        case .startRun: return try startRun(request, parameters, localMember)
         case .grantLease, .keepAlive, .keepAliveMany, .readLease, .listLeases, .endLease, .evictLease, .acquireLock,
             .releaseLock,
             .readLock, .listLocks, .setGuard, .readGuard, .removeGuard, .register, .drain, .deregister, .readService,
-            .report, .listGuards, .listServices, .watch, .watchMany, .startRun, .finishRun, .forgetSchedule,
+            .report, .listGuards, .listServices, .watch, .watchMany, .finishRun, .forgetSchedule,
             .readSchedule,
             .listSchedules:
             return try coordinate(endpoint.action, request, parameters)

@@ -1,6 +1,6 @@
 import ConcordAPI
 import ConcordBytes
-import ConcordGateway
+package import ConcordGateway
 import ConcordHTTP
 package import ConcordReplica
 
@@ -21,6 +21,7 @@ package struct LocalMember: Sendable {
         var access = AccessGate()
         var headerLines: [UInt8] = []
         var wallSeconds: UInt64?
+        var zones = ZoneDatabase()
 
         mutating func follow(_ gateway: Gateway) {
             status = gateway.status
@@ -42,6 +43,11 @@ package struct LocalMember: Sendable {
     package var isAtBackupLimit: Bool {
         get { contents.isAtBackupLimit }
         set { contents.isAtBackupLimit = newValue }
+    }
+
+    package var zones: ZoneDatabase {
+        get { contents.zones }
+        set { contents.zones = newValue }
     }
 
     package var access: AccessGate {

@@ -12,8 +12,13 @@ package final class Gateway {
     package struct Environment {
         package var nanoseconds: () -> UInt64
         package var randomBytes: (_ count: Int) -> [UInt8]
+        package var zones: ZoneDatabase
 
-        package init(nanoseconds: @escaping () -> UInt64, randomBytes: @escaping (Int) -> [UInt8]) {
+        package init(
+            nanoseconds: @escaping () -> UInt64, randomBytes: @escaping (Int) -> [UInt8],
+            zones: ZoneDatabase = ZoneDatabase()
+        ) {
+            self.zones = zones
             self.nanoseconds = nanoseconds
             self.randomBytes = randomBytes
         }

@@ -3,6 +3,10 @@ internal import ConcordRaft
 package enum ServerLimits {
     /// Applying nothing for this long is reported. It exceeds the time that the largest entry takes.
     package static let applyStalledMilliseconds: UInt64 = 10_000
+    /// The time zones in memory. The database has about 600, and names that it lacks are remembered too.
+    package static let zonesMax = 2048
+    /// An update of the zone files takes effect after this long.
+    package static let zoneKeptMilliseconds: UInt64 = 60_000
     /// A joiner that the leader has not heard from for this long says so. The leader redials it every second.
     static let joinerUnheardMilliseconds: UInt64 = 5_000
     /// How often a member with a full disk checks whether space has been freed.

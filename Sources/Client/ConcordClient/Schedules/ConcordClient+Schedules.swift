@@ -3,9 +3,9 @@ import ConcordAPI
 extension ConcordClient {
     /// Runs `body` under the lock, unless some client has already started a run in the current period.
     ///
-    /// The leader's clock decides which period it is. A call shortly before a period counts for it: by a tenth of the
-    /// period, and at most a minute. The run is recorded as a success if `body` returns, and as a failure if it throws.
-    /// The rules of `withLock` also apply.
+    /// The leader's clock decides which period it is. A call shortly before a period counts for it, and waits for it:
+    /// by a tenth of the period, and at most 45 seconds. The run is recorded as a success if `body` returns, and as a
+    /// failure if it throws or is cancelled. The rules of `withLock` also apply.
     /// - Parameters:
     ///   - retries: whether to run although the period has had runs, if none has succeeded. The call then waits for a
     ///     run that is going on. Work may repeat, but at most one success is recorded for each period.
@@ -21,31 +21,107 @@ extension ConcordClient {
         wait: Duration? = nil, isolation: isolated (any Actor)? = #isolation,
         _ body: (ConcordRun) async throws -> sending Result
     ) async throws -> sending Result? {
-        try checkMayClaim(path)
-        var claim = RunClaim(self, path: path, schedule: try period.schedule(), retries: retries, ttl: ttl, wait: wait)
-        guard let started = try await claim.run() else { return nil }
-        return try await run(started.lock, isolation: isolation) { _ in
+        var job = try JobRequest(path, oncePer: period)
+        job.retries = retries
+        job.ttl = ttl
+        job.wait = wait
+        return try await runOnce(job, isolation: isolation, body)
+    }
+
+    /// Runs `body` under the lock for a past period, if the cluster's records show that it has had no run.
+    /// - Parameters:
+    ///   - time: a time in the period, in UTC, such as `2026-03-04` or `2026-03-04T07:00`.
+    ///   - retries: whether runs that have failed or were lost do not count.
+    /// - Returns: `nil`, without running `body`, if the lock was not free in time.
+    /// - Throws: `conflict` if the records do not allow the run, or the cluster is below feature level 6; or the errors
+    ///   of the call without `time`.
+    @discardableResult
+    public func withLock<Result>(
+        _ path: String, oncePer period: RunPeriod, for time: String, retries: Bool = false,
+        ttl: Duration = .seconds(10), wait: Duration? = nil, isolation: isolated (any Actor)? = #isolation,
+        _ body: (ConcordRun) async throws -> sending Result
+    ) async throws -> sending Result? {
+        var job = try JobRequest(path, oncePer: period)
+        job.named = time
+        job.retries = retries
+        job.ttl = ttl
+        job.wait = wait
+        return try await runOnce(job, isolation: isolation, body)
+    }
+
+    /// Runs `body` under the lock for the latest occurrence of a calendar, unless some client has already started it.
+    ///
+    /// A call that is slightly early waits for the coming occurrence. The run is recorded as a success if `body`
+    /// returns, and as a failure if it throws or is cancelled. The rules of `withLock` also apply.
+    /// - Parameters:
+    ///   - time: a past occurrence to run instead, such as `2026-03-04T07:00` in the calendar's zone. The cluster's
+    ///     records must show that it has had no run.
+    ///   - retries: whether to run although the occurrence has had runs, if none has succeeded. The call then waits for
+    ///     a run that is going on.
+    ///   - wait: how long to wait for the lock, and for a cluster that is unavailable. By default, the first ends when
+    ///     the occurrence can no longer start, and the second after ten minutes.
+    /// - Returns: `nil`, without running `body`, if the occurrence has had its run, is too long ago, or the lock was
+    ///   not free in time.
+    /// - Throws: any error thrown by `body`; `invalidRequest` for a bad expression, zone or `time`; `leaseExpired` if the
+    ///   lock was lost or the result could not be recorded; `conflict` if the clocks disagree, the records do not allow
+    ///   `time`, or the cluster is below feature level 6; or a common error.
+    @discardableResult
+    public func withLock<Result>(
+        _ path: String, on calendar: RunCalendar, for time: String? = nil, retries: Bool = false,
+        ttl: Duration = .seconds(120), wait: Duration? = nil, isolation: isolated (any Actor)? = #isolation,
+        _ body: (ConcordRun) async throws -> sending Result
+    ) async throws -> sending Result? {
+        var job = try JobRequest(path, on: calendar)
+        job.named = time
+        job.retries = retries
+        job.ttl = ttl
+        job.wait = wait
+        return try await runOnce(job, isolation: isolation, body)
+    }
+
+    /// Waits for each occurrence of a calendar, and runs `body` under the lock unless another client has started it.
+    ///
+    /// It goes on until the task is cancelled, also after a failed run or an outage, and tries each occurrence once.
+    /// - Parameters:
+    ///   - retries: whether to take over an occurrence whose runs on other clients have failed or were lost.
+    ///   - onError: gets the errors of `body`, and those of the cluster after which the call goes on.
+    /// - Throws: `cancelled`; or an error that will not pass, such as `invalidRequest` or `forbidden`.
+    public func runEach(
+        _ path: String, on calendar: RunCalendar, retries: Bool = false, ttl: Duration = .seconds(120),
+        isolation: isolated (any Actor)? = #isolation, onError: (any Error) -> Void = { _ in },
+        _ body: (ConcordRun) async throws -> Void
+    ) async throws {
+        var job = try JobRequest(path, on: calendar)
+        job.retries = retries
+        job.ttl = ttl
+        var runs = RunSequence(self, job)
+        while true {
+            let run = try await runs.next(isolation: isolation, onError: onError)
             do {
-                let result = TransferBox(try await body(started))
-                await record(started, hasReturned: true)
-                return result.take()
+                try await perform(run, isolation: isolation) { try await body($0) }
             } catch {
-                await record(started, hasReturned: false)
-                throw error
+                if !Task.isCancelled { onError(error) }
             }
+            if Task.isCancelled { throw ConcordError.taskCancelled }
+        }
+    }
+
+    /// Returns how the job under the lock stands, or `nil` if the lock has no schedule.
+    /// - Throws: a common error (see `ConcordClient`).
+    public func schedule(of path: String) async throws(ConcordError) -> ScheduleStatus? {
+        do throws(ConcordError) {
+            let reply = try await read(try RequestTarget("/v1/schedules", path: path))
+            return ScheduleStatus(try reply.decode(ScheduleDocument.self))
+        } catch {
+            guard error.code == .notFound else { throw error }
+            return nil
         }
     }
 
     /// Returns the latest 20 runs under the lock, newest first.
     /// - Throws: a common error (see `ConcordClient`).
     public func runs(of path: String) async throws(ConcordError) -> [RecordedRun] {
-        do throws(ConcordError) {
-            let reply = try await read(try RequestTarget("/v1/schedules", path: path))
-            return try reply.decode(ScheduleDocument.self).runs.map(RecordedRun.init)
-        } catch {
-            guard error.code == .notFound else { throw error }
-            return []
-        }
+        try await schedule(of: path)?.runs ?? []
     }
 
     /// Removes what the cluster remembers about the runs under the lock. Monitoring then no longer expects the job, and
@@ -54,6 +130,39 @@ extension ConcordClient {
     public func forgetRuns(of path: String) async throws(ConcordError) {
         let request = TransportRequest(method: "DELETE", target: try RequestTarget("/v1/schedules", path: path).text)
         _ = try await executor.run(RequestExecutor.Call(request: request, isWrite: true, awaitsUpgrade: false))
+    }
+
+    package func runOnce<Result>(
+        _ job: JobRequest, isolation: isolated (any Actor)? = #isolation,
+        _ body: (ConcordRun) async throws -> sending Result
+    ) async throws -> sending Result? {
+        guard let started = try await job.start(self) else { return nil }
+        return try await perform(started, isolation: isolation, body)
+    }
+
+    /// Runs `body` in the scope of a run that has started, and records its result.
+    package func perform<Result>(
+        _ started: ConcordRun, isolation: isolated (any Actor)? = #isolation,
+        _ body: (ConcordRun) async throws -> sending Result
+    ) async throws -> sending Result {
+        try await run(started.lock, isolation: isolation) { _ in
+            let result: TransferBox<Result>
+            do {
+                if started.lead > .zero {
+                    await executor.environment.sleep(started.lead)
+                    if Task.isCancelled { throw ConcordError.taskCancelled }
+                }
+                result = TransferBox(try await body(started))
+            } catch {
+                await record(started, hasReturned: false)
+                throw error
+            }
+            // Work that was told to stop may return before it is done.
+            let isInterrupted = Task.isCancelled
+            await record(started, hasReturned: !isInterrupted)
+            if isInterrupted, !started.lock.lease.kept.isLost { throw ConcordError.taskCancelled }
+            return result.take()
+        }
     }
 
     /// Records the result for as long as the lease lasts. If that fails, the scope ends as if the lease were lost.

@@ -1,31 +1,42 @@
 import ConcordAPI
 import ConcordModel
 
-/// Asks for the run of the current period until it has started, or is not this caller's to start.
+/// Asks for the run of the current period or occurrence until it has started, or is not this caller's to start.
 ///
 /// One request both takes the lock and records the run. If somebody else holds the lock, the claim joins its queue,
 /// and asks again as the holder.
 struct RunClaim {
     private let client: ConcordClient
     private let path: String
-    private let schedule: Schedule
-    private let retries: Bool
+    private let timetable: Timetable
+    private var request: RunStartRequest
     private let ttl: Duration
     private var patience: WaitPatience
-    /// The end of the caller's wait or, if that is sooner, of the period in which the wait began.
+    /// The end of the caller's wait or, if that is sooner, of the time in which the run can start.
+    private var lockDeadline: Duration?
+    /// The same, but a calendar waits for an absent cluster even if its caller does not ask for that.
     private var deadline: Duration?
+    /// The latest answer.
+    private(set) var answer: RunStartDocument?
+    /// Whether any answer has reported two schedules on the lock.
+    private(set) var hasConflict = false
     /// Whether the cluster may have recorded a run for the current lease. Another lease would then be skipped, and the
     /// caller would believe that somebody else does the work.
     private var mayHaveStarted = false
 
-    init(_ client: ConcordClient, path: String, schedule: Schedule, retries: Bool, ttl: Duration, wait: Duration?) {
+    /// - Parameter after: no occurrence at or before this time starts.
+    init(_ client: ConcordClient, _ job: JobRequest, after: Int64? = nil) {
         self.client = client
-        self.path = path
-        self.schedule = schedule
-        self.retries = retries
-        self.ttl = ttl
-        patience = WaitPatience(ttl: ttl, wait: wait, client.executor.environment)
-        deadline = patience.deadline
+        path = job.path
+        timetable = job.timetable
+        ttl = job.ttl
+        request = RunStartRequest(timetable, retries: job.retries)
+        request.named = job.named
+        request.afterMilliseconds = after
+        patience = WaitPatience(ttl: ttl, wait: job.wait, client.executor.environment)
+        lockDeadline = patience.deadline
+        deadline = lockDeadline
+        if deadline == nil, timetable.calendar != nil { deadline = now + ClientLimits.calendarOutageMax }
     }
 
     private var now: Duration { client.executor.environment.now() }
@@ -59,9 +70,11 @@ struct RunClaim {
         var start = try await ask(under: lease)
         if start.outcome == .blocked {
             // From then on, the callers of the next period take over.
-            let left = Double(start.periodEndMilliseconds) - Double(start.timeMilliseconds) - Double(schedule.early)
-            let end = now + .milliseconds(left)
-            deadline = min(deadline ?? end, end)
+            var left = Double(start.periodEndMilliseconds) - Double(start.timeMilliseconds)
+            if case .periods(let schedule) = timetable { left -= Double(schedule.early(atLevel: ModelLimits.featureLevel)) }
+            let end = now + .milliseconds(start.waitMilliseconds.map(Double.init) ?? left)
+            lockDeadline = min(lockDeadline ?? end, end)
+            deadline = lockDeadline
             guard hasTimeLeft, let token = try await awaitLock(under: lease) else { return nil }
             lease.hold(Holding(kind: .lock, path: path, revision: UInt64(token.rawValue)))
             start = try await ask(under: lease)
@@ -104,15 +117,21 @@ struct RunClaim {
         let target = try RequestTarget("/v1/schedules", path: path).text
         while true {
             guard !lease.isLost else { throw lease.expired() }
-            let document = RunStartRequest(
-                lease: lease.id, schedule, retries: retries, timeMilliseconds: executor.environment.wallMilliseconds())
+            request.lease = lease.id
+            request.timeMilliseconds = executor.environment.wallMilliseconds()
             let call = RequestExecutor.Call(
-                request: .json("POST", target, JSONDocument.encode(document)), isWrite: true, needsNewerBuild: true,
+                request: .json("POST", target, JSONDocument.encode(request)), isWrite: true, needsNewerBuild: true,
                 lease: lease)
             do throws(ConcordError) {
                 let start = try await executor.run(call).decodeAfterWrite(RunStartDocument.self)
                 mayHaveStarted = false
+                answer = start
+                if start.conflict == true { hasConflict = true }
                 return start
+            } catch  where error.code == .invalidRequest && error.detail.contains("unknown member") {
+                throw ConcordError(
+                    .conflict, detail: "the cluster runs a build without this feature; retry once every member is upgraded",
+                    path: path)
             } catch {
                 if error.outcomeUnknown {
                     mayHaveStarted = true

@@ -42,12 +42,19 @@ public struct RunPeriod: Hashable, Sendable {
 public final class ConcordRun: Sendable {
     /// The lock that the run holds.
     public let lock: ConcordLock
-    /// The period for which the run counts. A run may start shortly before it, and may outlast it.
+    /// The period for which the run counts, or the time from its occurrence to the next. A run may outlast it.
     public let period: DateInterval
+    /// The name of a calendar's occurrence, such as `2026-03-04T07:00`. It is the same for all callers.
+    public let occurrence: String?
+    /// How long before its period the run was granted.
+    let lead: Duration
     private let code = Mutex<Int?>(nil)
 
     init(_ lock: ConcordLock, _ start: RunStartDocument) {
         self.lock = lock
+        occurrence = start.occurrence
+        let early = Double(start.periodStartMilliseconds) - Double(start.timeMilliseconds)
+        lead = .milliseconds(min(max(0, early), Double(ScheduleLimits.firstEarlyMillisecondsMax)))
         let begin = Date(milliseconds: start.periodStartMilliseconds)
         period = DateInterval(start: begin, end: max(begin, Date(milliseconds: start.periodEndMilliseconds)))
     }
@@ -67,14 +74,16 @@ public struct RecordedRun: Hashable, Sendable {
         case running
         /// The body returned, or the command exited with 0.
         case succeeded
-        /// The body threw an error, or the command exited with another code.
+        /// The body threw an error, the command exited with another code, or either was interrupted.
         case failed
         /// The run lost its lock before it had recorded a result. Its work may be done in part, or completely.
         case lost
     }
 
-    /// The beginning of the period for which the run counts.
+    /// The beginning of the period for which the run counts, or the time of its occurrence.
     public let periodStart: Date
+    /// The name of that occurrence, in a calendar.
+    public let occurrence: String?
     /// The leader's clock at the start.
     public let start: Date
     /// How the run has ended.
@@ -90,6 +99,7 @@ public struct RecordedRun: Hashable, Sendable {
 
     init(_ document: RunDocument) {
         periodStart = Date(milliseconds: document.periodStartMilliseconds)
+        occurrence = document.occurrence
         start = Date(milliseconds: document.startedMilliseconds)
         result = Result(rawValue: document.result) ?? .lost
         duration = document.durationMilliseconds.map { .milliseconds($0) }
@@ -100,5 +110,5 @@ public struct RecordedRun: Hashable, Sendable {
 }
 
 extension Date {
-    fileprivate init(milliseconds: Int64) { self.init(timeIntervalSince1970: Double(milliseconds) / 1000) }
+    init(milliseconds: Int64) { self.init(timeIntervalSince1970: Double(milliseconds) / 1000) }
 }

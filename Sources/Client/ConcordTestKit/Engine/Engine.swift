@@ -62,6 +62,7 @@ final class Engine: Sendable {
             now: { self.now }, sleep: { await self.sleep($0, on: host) },
             random: { self.world.withLock { $0.timeline.random.next() } }, accepts: { _, _ in true })
         environment.usesThreads = false
+        environment.wallMilliseconds = { self.world.withLock { $0.timeline.wallMilliseconds(on: $0.hosts[host]) } }
         return try ConcordClient(
             endpoints: endpoints, transport: VirtualTransport(engine: self, host: host), options: options,
             environment: environment)

@@ -7,6 +7,8 @@ final class Host {
     /// Hosts reach each other if they are on the same side. `nil` reaches every side.
     var side: Int? = 0
     var isPaused = false
+    /// How many milliseconds this host's wall clock is ahead of the true one.
+    var clockOffset: Int64 = 0
     /// The events that became due during the current pause.
     fileprivate var backlog: [() -> Void] = []
     /// The arrival time of the last message to each other host, which keeps messages in order.
@@ -30,6 +32,8 @@ final class Host {
 final class Timeline {
     private(set) var now: UInt64 = 0
     var random: SeededRandom
+    /// The true wall clock at the virtual time 0, in milliseconds. It is 2030-01-01T00:00:00Z until a test sets it.
+    var wallStart: Int64 = 1_893_456_000_000
     private var events = EventQueue<(host: Host, action: () -> Void)>()
     /// The messages that wait for a partition to end, as TCP retransmits them.
     private var stalled: [(from: Host, to: Host, action: () -> Void)] = []
@@ -41,6 +45,8 @@ final class Timeline {
 
     var nextTime: UInt64? { events.nextTime }
     var milliseconds: UInt64 { now / 1000 }
+
+    func wallMilliseconds(on host: Host) -> Int64 { max(0, wallStart + Int64(milliseconds) + host.clockOffset) }
 
     /// Draws the duration of a message or disk write.
     func latency() -> UInt64 {

@@ -15,10 +15,13 @@ package struct VirtualClients {
     private let engine: Engine
     private let operatorClient: ConcordClient
 
-    /// - Parameter options: those of each process.
-    package init(seed: UInt64, members: [String], options: [ConcordClient.Options]) throws(ConcordError) {
+    /// - Parameters:
+    ///   - options: those of each process.
+    ///   - wallStart: the processes' wall clocks at the time 0, in milliseconds.
+    package init(seed: UInt64, members: [String], options: [ConcordClient.Options], wallStart: Int64) throws(ConcordError) {
         let engine = Engine(seed: seed, membersCount: 0)
         let host = engine.world.withLock { world in
+            world.timeline.wallStart = wallStart
             world.externalMembers = members.map { ExternalMember(world.addHost($0), world.timeline) }
             return world.addHost("operator").number
         }

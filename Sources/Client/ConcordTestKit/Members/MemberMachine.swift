@@ -15,6 +15,7 @@ final class MemberMachine: ExchangeTarget {
     /// `nil` while the member is down.
     private(set) var server: MemberServer?
     let disk: SimulatedDisk
+    let zones = SystemZones()
     private unowned let world: World
 
     init(_ host: Host, in world: World) {

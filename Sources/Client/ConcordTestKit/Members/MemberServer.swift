@@ -24,9 +24,6 @@ final class MemberServer: MemberOwner {
     /// The time of the earliest scheduled tick, in milliseconds.
     private var tickAt = UInt64.max
 
-    /// The wall clock starts at 2030-01-01T00:00:00Z in every run.
-    private static let wallStartMilliseconds: UInt64 = 1_893_456_000_000
-
     init(_ member: MemberMachine, _ replica: Replica, _ storage: InlineStorage<SimulatedDisk>) {
         self.member = member
         self.storage = storage
@@ -34,7 +31,8 @@ final class MemberServer: MemberOwner {
         let timeline = member.timeline
         let environment = Gateway.Environment(
             nanoseconds: { timeline.now * 1000 },
-            randomBytes: { (0..<$0).map { _ in UInt8(truncatingIfNeeded: timeline.random.next()) } })
+            randomBytes: { (0..<$0).map { _ in UInt8(truncatingIfNeeded: timeline.random.next()) } },
+            zones: ZoneDatabase(member.zones.zone))
         core = Member(replica, environment: environment, now: timeline.milliseconds)
         gateway = core.gateway
         var settings = EndpointSettings(version: MemberMachine.build, build: MemberMachine.build)
@@ -48,6 +46,7 @@ final class MemberServer: MemberOwner {
 
     var replica: Replica { core.replica }
     var timeline: Timeline { member.timeline }
+    var wallMilliseconds: UInt64 { UInt64(timeline.wallMilliseconds(on: member.host)) }
     private var isRunning: Bool { member.server === self }
 
     /// Whether this member reaches `leader`, accepts it as its leader and has enabled all features.
@@ -62,7 +61,7 @@ final class MemberServer: MemberOwner {
     func turn(_ input: ReplicaInput? = nil, receive: () -> Void = {}) {
         guard isRunning else { return }
         let now = timeline.milliseconds
-        core.beginTurn(now: now, wallMilliseconds: MemberServer.wallStartMilliseconds + now)
+        core.beginTurn(now: now, wallMilliseconds: wallMilliseconds)
         receive()
         if let input { core.step(input) }
         core.endTurn(self)

@@ -12,6 +12,7 @@ extension Operation {
         case .lease(.grant(_, let process)) where !process.isEmpty: ModelLimits.holdersFeatureLevel
         case .lease(.evict): ModelLimits.holdersFeatureLevel
         case .lease(.prolong): ModelLimits.leaseDeadlinesFeatureLevel
+        case .lock(.schedule(.startOccurrence)): ScheduleLimits.calendarsFeatureLevel
         case .lock(.schedule): ScheduleLimits.featureLevel
         case .service(.registerWithHealth(_, let registration)) where registration.machine != nil:
             MachineLimits.featureLevel
@@ -31,10 +32,10 @@ extension Operation {
     }
 
     /// The operation without what only informs people. A cluster at a lower feature level gets this form instead, so a
-    /// retry must count as the same operation in either form. It must also whatever time its leader has filled in.
+    /// retry must count as the same operation in either form. It must also whatever times the members have filled in.
     package var essence: Operation {
         guard case .lease(.grant(let ttlMilliseconds, _)) = self else {
-            if case .lock = self { return stamped(leaderTime: 0) }
+            if case .lock = self { return unstamped }
             return self
         }
         return .lease(.grant(ttlMilliseconds: ttlMilliseconds))
@@ -72,7 +73,9 @@ extension Operation {
     /// Whether the leader has more to do than to append the command.
     package var concernsProposer: Bool {
         switch self {
-        case .changeMembers, .cancelMemberChange, .lock(.schedule(.start)), .lease(.evict): true
+        case .changeMembers, .cancelMemberChange, .lock(.schedule(.start)), .lock(.schedule(.startOccurrence)),
+            .lease(.evict):
+            true
         case .put, .createSequential, .increment, .delete, .changeSettings, .raiseFeatureLevel, .memberInfo, .lease,
             .lock, .pathGuard, .service, .transaction, .topic, .access, .expireNodes, .zooKeeper, .etcd, .consul,
             .capacity:
@@ -89,7 +92,8 @@ extension Operation {
         case .etcd(let operation): operation.needsDiskSpace
         case .consul(let operation): operation.needsDiskSpace
         case .put, .createSequential, .increment, .lease(.grant), .lock(.acquire), .pathGuard(.set),
-            .service(.register), .service(.registerWithHealth), .topic(.publish), .lock(.schedule(.start)):
+            .service(.register), .service(.registerWithHealth), .topic(.publish), .lock(.schedule(.start)),
+            .lock(.schedule(.startOccurrence)):
             true
         case .delete, .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .lease,
             .lock, .pathGuard, .service, .topic, .access, .expireNodes, .capacity:

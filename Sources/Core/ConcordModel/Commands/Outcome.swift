@@ -65,6 +65,10 @@ package struct OperationResult: Equatable, Sendable {
         case runBlocked = 35
         /// A run has got its result, or a schedule was forgotten.
         case scheduleChanged = 36
+        /// The next occurrence is so close that the caller should wait for it; `number` is the leader's wall clock.
+        case runEarly = 37
+        /// One of the numbers of a `RunAnswer`.
+        case runDetail = 38
     }
 
     package var status: Status
@@ -165,6 +169,8 @@ package enum RefusalCode: UInt8, Sendable, CaseIterable {
     case forbidden = 44
     /// A change to the tokens or roles is not possible; `number` is the `AccessRule`.
     case accessRule = 45
+    /// A run for a named time is not possible; `number` is the `NamedRunRule`.
+    case namedRunRule = 46
 }
 
 package struct Refusal: Equatable, Sendable {

@@ -8,6 +8,7 @@ extension ScheduleOperation {
         case .start: 59
         case .finish: 60
         case .forget: 61
+        case .startOccurrence: 62
         }
     }
 
@@ -21,6 +22,10 @@ extension ScheduleOperation {
             start.schedule.encode(into: &writer)
             writer.write(time: start.leaderTime)
             if let time = start.callerTime { writer.write(time: time) }
+        case .startOccurrence(let start):
+            writer.write(UInt16(start.retries ? 1 : 0))
+            writer.write(key: lock)
+            start.encode(into: &writer)
         case .finish(let finish):
             writer.write(UInt16((finish.hasSucceeded ? 1 : 0) | (finish.exitCode == nil ? 0 : 2)))
             writer.write(key: lock)
@@ -34,7 +39,7 @@ extension ScheduleOperation {
     }
 
     init(kind: UInt8, decoding reader: inout ByteReader) throws(ByteError) {
-        let flags = try Operation.readFlags(&reader, known: kind == 61 ? 0 : 3)
+        let flags = try Operation.readFlags(&reader, known: kind == 61 ? 0 : kind == 62 ? 1 : 3)
         let lock = Key(try reader.readBytes(limit: ScheduleLimits.pathBytesMax))
         switch kind {
         case 59:
@@ -48,6 +53,7 @@ extension ScheduleOperation {
                 try RunFinish(
                     lock: lock, lease: LeaseID(reader.readUInt64()), token: Revision(reader.readUInt64()),
                     hasSucceeded: flags & 1 != 0, exitCode: flags & 2 == 0 ? nil : reader.readUInt8()))
+        case 62: self = .startOccurrence(try OccurrenceStart(lock, retries: flags == 1, decoding: &reader))
         default: self = .forget(lock)
         }
     }
@@ -55,12 +61,12 @@ extension ScheduleOperation {
 
 extension Schedule {
     /// A calendar month has the length 0.
-    fileprivate func encode(into writer: inout ByteWriter) {
+    func encode(into writer: inout ByteWriter) {
         if case .fixed(let milliseconds) = length { writer.write(time: milliseconds) } else { writer.write(time: 0) }
         writer.write(time: offset)
     }
 
-    fileprivate init(decoding reader: inout ByteReader) throws(ByteError) {
+    init(decoding reader: inout ByteReader) throws(ByteError) {
         let length = try reader.readTime()
         let offset = try reader.readTime()
         guard let schedule = Schedule(length == 0 ? .calendarMonth : .fixed(milliseconds: length), offset: offset)
@@ -70,10 +76,20 @@ extension Schedule {
 }
 
 extension ScheduleRecord {
+    /// A record with a ledger begins with this, where the others have the length of their periods.
+    private static let ledgerMark = UInt64.max
+
     /// The value of the hidden node. Its size does not change when a run gets its result.
     package var value: [UInt8] {
         var writer = ByteWriter()
-        schedule.encode(into: &writer)
+        if let ledger {
+            writer.write(ScheduleRecord.ledgerMark)
+            ledger.encode(into: &writer)
+            timetable.encode(into: &writer)
+        } else {
+            guard case .periods(let schedule) = timetable else { preconditionFailure("a calendar has no ledger") }
+            schedule.encode(into: &writer)
+        }
         writer.write(time: began)
         writer.write(time: reached)
         writer.write(succeeded != nil)
@@ -90,23 +106,43 @@ extension ScheduleRecord {
             writer.write(run.exitCode != nil)
             writer.write(run.exitCode ?? 0)
             writer.writeBytes(run.process)
+            guard ledger != nil else { continue }
+            writer.write(run.kind.rawValue)
+            writer.write(optional: run.name)
         }
         return writer.bytes
     }
 
-    /// - Parameter runsMax: how many of the latest runs to read.
+    /// - Parameter runsMax: how many of the latest runs to read. Reading goes on as far as `latestRun`.
     package init(lock: Key, decoding reader: inout ByteReader, runsMax: Int) throws(ByteError) {
-        try self.init(lock: lock, schedule: Schedule(decoding: &reader), began: reader.readTime())
+        var marked = reader
+        if try marked.readUInt64() == ScheduleRecord.ledgerMark {
+            reader = marked
+            let ledger = try ScheduleLedger(decoding: &reader)
+            try self.init(lock: lock, timetable: Timetable(decoding: &reader), began: reader.readTime())
+            self.ledger = ledger
+        } else {
+            try self.init(lock: lock, timetable: .periods(Schedule(decoding: &reader)), began: reader.readTime())
+        }
         reached = try reader.readTime()
         let hasSucceeded = try reader.readBool()
         let success = try reader.readTime()
         succeeded = hasSucceeded ? success : nil
         missedBefore = try reader.readUInt64()
         let count = Int(try reader.readUInt8())
-        guard missedBefore <= ScheduleLimits.timeMax, (1...ScheduleLimits.runsMax).contains(count) else {
+        let countMin = timetable.calendar == nil ? 1 : 0
+        guard missedBefore <= ScheduleLimits.timeMax, (countMin...ScheduleLimits.runsMax).contains(count) else {
             throw .invalid
         }
-        for _ in 0..<min(count, runsMax) { runs.append(try ScheduledRun(decoding: &reader)) }
+        while runs.count < count, runs.count < runsMax || runs.last?.kind == .makeUp {
+            var run = try ScheduledRun(decoding: &reader)
+            if ledger != nil {
+                guard let kind = ScheduledRun.Kind(rawValue: try reader.readUInt8()) else { throw .invalid }
+                run.kind = kind
+                run.name = try reader.readOptionalTime()
+            }
+            runs.append(run)
+        }
     }
 }
 
@@ -128,19 +164,28 @@ extension ScheduledRun {
 }
 
 extension ByteWriter {
-    fileprivate mutating func write(time: Int64) { write(UInt64(bitPattern: time)) }
+    mutating func write(time: Int64) { write(UInt64(bitPattern: time)) }
+
+    mutating func write(optional time: Int64?) {
+        write(time != nil)
+        if let time { write(time: time) }
+    }
 }
 
 extension ByteReader {
     /// Reads a time of the log, which is from 0 to `latest`.
-    fileprivate mutating func readTime(within latest: Int64) throws(ByteError) -> Int64 {
+    mutating func readTime(within latest: Int64) throws(ByteError) -> Int64 {
         let time = try readTime()
         guard (0...latest).contains(time) else { throw .invalid }
         return time
     }
 
+    mutating func readOptionalTime() throws(ByteError) -> Int64? {
+        try readBool() ? try readTime(within: ScheduleLimits.timeMax) : nil
+    }
+
     /// Reads a time that may lie a period outside that range.
-    fileprivate mutating func readTime() throws(ByteError) -> Int64 {
+    mutating func readTime() throws(ByteError) -> Int64 {
         let time = Int64(bitPattern: try readUInt64())
         let margin = ScheduleLimits.lengthMilliseconds.upperBound
         guard (-margin...ScheduleLimits.timeMax + margin).contains(time) else { throw .invalid }

@@ -24,13 +24,19 @@ package struct Schedule: Hashable, Sendable {
     private var shortest: Int64 { if case .fixed(let milliseconds) = length { milliseconds } else { 28 * Self.day } }
 
     /// How long before a period a start already counts for it.
-    package var early: Int64 { min(shortest / 10, ScheduleLimits.earlyMillisecondsMax) }
+    package func early(atLevel level: UInt16) -> Int64 {
+        let isFirst = level < ScheduleLimits.calendarsFeatureLevel
+        return min(
+            shortest / 10, isFirst ? ScheduleLimits.firstEarlyMillisecondsMax : ScheduleLimits.earlyMillisecondsMax)
+    }
 
     /// How far the clocks of the leader and of a caller may differ.
     package var tolerance: Int64 { max(shortest, ScheduleLimits.toleranceMillisecondsMin) }
 
     /// The period for which a start at this time counts.
-    package func period(startedAt time: Int64) -> Range<Int64> { period(containing: time + early) }
+    package func period(startedAt time: Int64, level: UInt16) -> Range<Int64> {
+        period(containing: time + early(atLevel: level))
+    }
 
     package func period(containing time: Int64) -> Range<Int64> {
         let number = number(at: time)

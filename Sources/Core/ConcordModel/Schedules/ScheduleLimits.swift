@@ -1,6 +1,8 @@
 package enum ScheduleLimits {
     /// The feature level that introduces schedules.
     package static let featureLevel: UInt16 = 5
+    /// The feature level that introduces calendars, runs for a named time, and the report of two lines on one lock.
+    package static let calendarsFeatureLevel: UInt16 = 6
     /// Each schedule has its series in `/metrics`, and one reply lists them all.
     package static let schedulesMax: UInt64 = 1000
     /// The path is a label of those series.
@@ -10,9 +12,28 @@ package enum ScheduleLimits {
     /// A shorter period would be over before an election is.
     package static let lengthMilliseconds: ClosedRange<Int64> = 1000...31 * 86_400_000
     /// A start is early by at most a tenth of the period, and by at most this.
-    package static let earlyMillisecondsMax: Int64 = 60_000
+    /// Cron calls on the minute, so the margin must not be a whole one.
+    package static let earlyMillisecondsMax: Int64 = 45_000
+    /// The same below `calendarsFeatureLevel`.
+    package static let firstEarlyMillisecondsMax: Int64 = 60_000
     /// Two clocks may differ by a period, and by at least this, which is longer than a request is retried.
     package static let toleranceMillisecondsMin: Int64 = 60_000
+    /// How far the leader's clock may be from the time for which a calendar was evaluated.
+    package static let calendarToleranceMilliseconds: Int64 = 300_000
+    /// An occurrence in every minute of that tolerance, and two more on each side.
+    package static let occurrencesMax = 16
+    /// The text of an expression, and the name of a zone.
+    package static let calendarTextBytesMax = 256
+    /// Cron itself is some seconds late, and no calendar that people write has longer gaps than a year.
+    package static let lateMilliseconds: ClosedRange<Int64> = 60_000...366 * 86_400_000
+    /// How late an occurrence may start unless its job says otherwise. It outlasts most outages and reboots.
+    package static let defaultLateMilliseconds: Int64 = 3_600_000
+    /// When such an occurrence is reported as late.
+    package static let defaultGraceMilliseconds: Int64 = 300_000
+    /// How long a run for a named time waits for its lock, since no later occurrence takes its place.
+    package static let namedWaitMilliseconds: Int64 = 86_400_000
+    /// Two lines on one lock are reported for this long, so that a daily one stays in sight.
+    package static let conflictMilliseconds: Int64 = 86_400_000
     /// Times are milliseconds since 1970, up to the year 10889. No sum of a few of them overflows.
     package static let timeMax: Int64 = 1 << 48
 }

@@ -2,6 +2,8 @@
 package enum ScheduleOperation: Equatable, Sendable {
     /// If the period is due, gives the lock to the lease and records a run.
     case start(RunStart)
+    /// The same for an occurrence of a calendar, or for a named time. See docs/internals/decisions/0070.
+    case startOccurrence(OccurrenceStart)
     /// Records the result of the latest run, whose lease must still hold the lock.
     case finish(RunFinish)
     /// Removes the schedule with its runs.
@@ -10,6 +12,7 @@ package enum ScheduleOperation: Equatable, Sendable {
     package var lock: Key {
         switch self {
         case .start(let start): start.lock
+        case .startOccurrence(let start): start.lock
         case .finish(let finish): finish.lock
         case .forget(let lock): lock
         }
@@ -40,6 +43,30 @@ package struct RunStart: Equatable, Sendable {
     }
 }
 
+package struct OccurrenceStart: Equatable, Sendable {
+    package var lock: Key
+    package var lease: LeaseID
+    package var timetable: Timetable
+    package var retries: Bool
+    package var callerTime: Int64?
+    /// The name of the occurrence to start, or a time in the period to start. Periods always have one.
+    package var named: Int64?
+    /// No occurrence at or before this time starts.
+    package var after: Int64?
+    /// The receiving member fills this in for a calendar.
+    package var excerpt = CalendarExcerpt()
+    /// The leader fills this in.
+    package var leaderTime: Int64 = 0
+
+    package init(lock: Key, lease: LeaseID, timetable: Timetable, retries: Bool = false, callerTime: Int64? = nil) {
+        self.lock = lock
+        self.lease = lease
+        self.timetable = timetable
+        self.retries = retries
+        self.callerTime = callerTime
+    }
+}
+
 package struct RunFinish: Equatable, Sendable {
     package var lock: Key
     package var lease: LeaseID
@@ -59,8 +86,23 @@ package struct RunFinish: Equatable, Sendable {
 extension Operation {
     /// Returns the operation with the leader's wall clock in it, if it has a place for that.
     package func stamped(leaderTime: UInt64) -> Operation {
-        guard case .lock(.schedule(.start(var start))) = self else { return self }
-        start.leaderTime = min(Int64(clamping: leaderTime), ScheduleLimits.timeMax)
-        return .lock(.schedule(.start(start)))
+        let time = min(Int64(clamping: leaderTime), ScheduleLimits.timeMax)
+        switch self {
+        case .lock(.schedule(.start(var start))):
+            start.leaderTime = time
+            return .lock(.schedule(.start(start)))
+        case .lock(.schedule(.startOccurrence(var start))):
+            start.leaderTime = time
+            return .lock(.schedule(.startOccurrence(start)))
+        default: return self
+        }
+    }
+
+    /// The operation without what members have filled in from their clocks and zone databases.
+    package var unstamped: Operation {
+        guard case .lock(.schedule(.startOccurrence(var start))) = self else { return stamped(leaderTime: 0) }
+        start.excerpt = CalendarExcerpt()
+        start.leaderTime = 0
+        return .lock(.schedule(.startOccurrence(start)))
     }
 }

@@ -9,8 +9,18 @@ package struct ScheduledRun: Equatable, Sendable {
         case lost = 3
     }
 
+    /// Raw values are stored on disk.
+    package enum Kind: UInt8, Sendable {
+        case regular = 0
+        /// It was asked for by its time, and no later one had started.
+        case named = 1
+        /// It was asked for by its time after a later one had started.
+        case makeUp = 2
+    }
+
     /// The fencing token of the run's lock.
     package var token: Revision
+    /// The beginning of the period, or the time of the occurrence.
     package var periodStart: Int64
     /// The leader's wall clock at the start.
     package var startedAt: Int64
@@ -20,6 +30,9 @@ package struct ScheduledRun: Equatable, Sendable {
     package var exitCode: UInt8?
     /// The process of the run's lease; may be empty.
     package var process: [UInt8]
+    package var kind = Kind.regular
+    /// The name of the occurrence, in a calendar.
+    package var name: Int64?
 
     package init(token: Revision, periodStart: Int64, startedAt: Int64, clock: ClosedRange<UInt64>, process: [UInt8]) {
         self.token = token
@@ -28,48 +41,109 @@ package struct ScheduledRun: Equatable, Sendable {
         self.clock = clock
         self.process = process
     }
+
+    /// A time in the period for which the run counts.
+    package var time: Int64 { kind == .regular && name == nil ? max(startedAt, periodStart) : periodStart }
+}
+
+/// What a schedule remembers from `calendarsFeatureLevel` on, once it has a calendar, a named run or a change.
+package struct ScheduleLedger: Equatable, Sendable {
+    /// When the calendar took effect. No occurrence up to then is missed or late.
+    package var since: Int64 = -1
+    /// Every run for a later time is among the kept ones.
+    package var horizon: Int64
+    /// The name of the latest occurrence that has had a run, unless the zone has changed since.
+    package var reachedName: Int64?
+    /// The period of the latest run, if a calendar has replaced the periods since.
+    package var inherited: Range<Int64>?
+    /// The timetable that the present one has replaced.
+    package var previous: Timetable?
+    /// How often the timetable was changed back to the one before, and when that last happened.
+    package var conflictsCount: UInt64 = 0
+    package var conflictAt: Int64?
+
+    package init(horizon: Int64) { self.horizon = horizon }
 }
 
 /// What the cluster remembers about the job that runs under a lock.
 ///
-/// It keeps times and not the numbers of periods, so that it stays valid when the schedule changes.
+/// It keeps times and not the numbers of periods, so that it stays valid when the timetable changes.
 package struct ScheduleRecord: Equatable, Sendable {
     package var lock: Key
-    /// That of the latest request that started a run or was skipped.
-    package var schedule: Schedule
+    /// That of the latest request, unless that was for periods and was blocked.
+    package var timetable: Timetable
     /// A time in the period of the first run.
     package var began: Int64
-    /// A time in the period of the latest run. It never goes back.
+    /// A time in the period of the latest run, or that of its occurrence; -1 without runs. It never goes back.
     package var reached: Int64
     /// What `reached` was for the latest run that succeeded.
     package var succeeded: Int64?
-    /// The periods before that of `reached` that had no success.
+    /// The periods or occurrences before that of `reached` that had no success.
     package var missedBefore: UInt64 = 0
-    /// Newest first.
+    /// Newest first. Only a calendar can be without any.
     package var runs: [ScheduledRun] = []
+    package var ledger: ScheduleLedger?
 
-    package init(lock: Key, schedule: Schedule, began: Int64) {
+    package init(lock: Key, timetable: Timetable, began: Int64) {
         self.lock = lock
-        self.schedule = schedule
+        self.timetable = timetable
         self.began = began
         reached = began
     }
 
+    /// The newest run for the period or occurrence of `reached`.
+    package var latestRun: ScheduledRun? { runs.first { $0.kind != .makeUp } }
+
+    /// Whether the runs for the period or occurrence of `reached` are over, and none has succeeded.
+    package var hasFailed: Bool { !runs.isEmpty && succeeded != reached && latestRun?.result != .running }
+
+    /// The ledger, or the one that follows from the runs of a record without it.
+    package var openedLedger: ScheduleLedger {
+        if let ledger { return ledger }
+        guard let oldest = runs.last else { return ScheduleLedger(horizon: began) }
+        return ScheduleLedger(horizon: runs.count < ScheduleLimits.runsMax ? max(-1, oldest.periodStart - 1) : oldest.time)
+    }
+
+    /// Returns the timetable that competes with the present one, if it has lately done so.
+    package func rival(at time: Int64) -> (timetable: Timetable, seenAt: Int64)? {
+        guard let other = ledger?.previous, let seenAt = ledger?.conflictAt,
+            time - seenAt < ScheduleLimits.conflictMilliseconds
+        else { return nil }
+        return (other, seenAt)
+    }
+
+    // MARK: Periods
+
     /// Whether a run may start for the period, once the lock is free.
     package func isDue(_ period: Range<Int64>, retries: Bool) -> Bool {
-        reached < period.lowerBound || retries && period.contains(reached) && succeeded ?? .min < period.lowerBound
+        runs.isEmpty || reached < period.lowerBound
+            || retries && period.contains(reached) && succeeded ?? .min < period.lowerBound
     }
 
     /// Counts the periods that are over at `time` and had no success. One whose run goes on is not counted yet.
-    package func missedCount(at time: Int64) -> UInt64 {
+    package func missedCount(of schedule: Schedule, at time: Int64) -> UInt64 {
         let passed = schedule.number(at: time) - schedule.number(at: reached)
         guard passed > 0 else { return missedBefore }
         let hasSucceeded = succeeded.map(schedule.period(containing:)) == schedule.period(containing: reached)
-        return missedBefore + UInt64(passed) - (hasSucceeded || runs.first?.result == .running ? 1 : 0)
+        return missedBefore + UInt64(passed) - (hasSucceeded || latestRun?.result == .running ? 1 : 0)
     }
 
     /// The first period after the latest success.
-    package var owedPeriod: Range<Int64> {
+    package func owedPeriod(of schedule: Schedule) -> Range<Int64> {
         schedule.period(containing: succeeded.map { schedule.period(containing: $0).upperBound } ?? began)
+    }
+
+    // MARK: Calendars
+
+    /// Occurrences after this time are expected to get a run.
+    package var watchedSince: Int64 { max(reached, ledger?.since ?? reached) }
+
+    /// Whether an occurrence comes after the latest run. The names keep another zone database from repeating one.
+    /// - Parameter previous: the time of the occurrence before it.
+    package func isNew(_ occurrence: DueTime, previous: Int64?) -> Bool {
+        guard occurrence.time > reached, occurrence.name > ledger?.reachedName ?? -1 else { return false }
+        guard let period = ledger?.inherited, period.contains(occurrence.time) else { return true }
+        // The run of that period stands for its first occurrence.
+        return previous ?? .min >= period.lowerBound
     }
 }

@@ -129,6 +129,8 @@ extension StateMachine {
             missing(toEnd: Right(.locks, .write, lock), of: lease, caller)
         case .lock(.schedule(.start(let start))):
             missing(Right(.locks, .write, start.lock), caller) ?? missing(toUse: start.lease, caller)
+        case .lock(.schedule(.startOccurrence(let start))):
+            missing(Right(.locks, .write, start.lock), caller) ?? missing(toUse: start.lease, caller)
         case .lock(.schedule(.finish(let finish))):
             missing(Right(.locks, .write, finish.lock), caller) ?? missing(toUse: finish.lease, caller)
         case .lock(.schedule(.forget(let lock))): missing(Right(.locks, .admin, lock), caller)

@@ -93,6 +93,7 @@ extension Operation {
         switch self {
         case .transaction(let transaction): transaction.stepsCount
         case .lock(.schedule(.start)): 1
+        case .lock(.schedule(.startOccurrence)): RunAnswer.stepsMax
         default: 0
         }
     }
@@ -141,7 +142,8 @@ extension OperationResult.Status {
             .comparisonsHeld,
             .comparisonFailed, .found, .missing, .listed, .stepRefused, .published, .topicCreated, .topicChanged,
             .topicDeleted, .sessionResumed, .sessionWritten, .nodesImported, .nodesExpired, .healthChanged,
-            .etcdChanged, .consulChanged, .runStarted, .runSkipped, .runBlocked, .scheduleChanged:
+            .etcdChanged, .consulChanged, .runStarted, .runSkipped, .runBlocked, .scheduleChanged, .runEarly,
+            .runDetail:
             true
         }
     }
@@ -181,11 +183,11 @@ extension StateMachine {
             var steps: [OperationResult] = []
             if case .transaction(let transaction) = operation {
                 (steps, outcome.valuesOmitted) = replaySteps(stored, of: transaction)
-            } else if status == .runStarted {
+            } else if case .lock(.schedule) = operation {
                 steps = stored.stepResults.map {
-                    var grant = OperationResult(status: $0.status, key: .root, node: nil, number: $0.number)
-                    grant.step = $0.step
-                    return grant
+                    var detail = OperationResult(status: $0.status, key: .root, node: nil, number: $0.number)
+                    detail.step = $0.step
+                    return detail
                 }
             } else if !status.isWithoutNode {
                 (result.node, outcome.valuesOmitted) =

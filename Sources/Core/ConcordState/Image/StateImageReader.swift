@@ -171,6 +171,9 @@ package struct StateImageReader: Sendable {
         guard state.featureLevel >= ScheduleLimits.featureLevel || ConsulSpace(of: node.body.bytes) != .schedule else {
             throw .inconsistent("a schedule that needs a higher feature level")
         }
+        guard state.hasCalendars || node.schedule(runsMax: 0)?.ledger == nil else {
+            throw .inconsistent("a schedule that needs a higher feature level")
+        }
         try state.tree.restore(node, after: lastNode, revision: state.revision)
         lastNode = node
     }

@@ -14,13 +14,15 @@ extension NodeRecord {
 }
 
 extension StateMachine {
+    var hasCalendars: Bool { featureLevel >= ScheduleLimits.calendarsFeatureLevel }
+
     // MARK: Queries
 
     package func schedule(of lock: Key) -> ScheduleRecord? {
         tree.nodes.record(ConsulSpace.schedule.stored(lock.bytes))?.schedule().map(notingLoss)
     }
 
-    /// Returns the schedules at and below a path, each with only its latest run.
+    /// Returns the schedules at and below a path, each with its runs only as far as `latestRun`.
     package func schedules(below path: Key) -> [ScheduleRecord] {
         tree.nodes.compactMap(startingWith: ConsulSpace.schedule.stored(path.bytes)) { $0.schedule(runsMax: 1) }
             .filter { $0.lock == path || $0.lock.isBelow(path) }.map(notingLoss)
@@ -35,7 +37,9 @@ extension StateMachine {
     private func notingLoss(_ record: ScheduleRecord) -> ScheduleRecord {
         var record = record
         let token = locks.locks.record(record.lock.bytes)?.token
-        if record.runs[0].result == .running, record.runs[0].token.rawValue != token { record.runs[0].result = .lost }
+        if let run = record.runs.first, run.result == .running, run.token.rawValue != token {
+            record.runs[0].result = .lost
+        }
         return record
     }
 
@@ -43,76 +47,119 @@ extension StateMachine {
 
     mutating func perform(_ operation: ScheduleOperation, _ change: ChangeContext) throws(RefusalError) -> Outcome {
         switch operation {
-        case .start(let request): return try start(request, change)
+        case .start(let request):
+            let answer = try start(request, change)
+            return Outcome(revision: revision, verdict: .applied(answer.results))
+        case .startOccurrence(let request):
+            let answer = try start(request, change)
+            return Outcome(revision: revision, verdict: .applied(answer.results))
         case .finish(let request): try finish(request, change)
         case .forget(let lock):
             guard let record = schedule(of: lock) else { throw RefusalError(.notFound) }
-            guard record.runs[0].result != .running else { throw RefusalError(.runInProgress) }
+            guard record.runs.first?.result != .running else { throw RefusalError(.runInProgress) }
             tree.remove(Key(ConsulSpace.schedule.stored(lock.bytes)), change)
             revision = Revision(change.revision)
         }
         return outcome(.scheduleChanged, number: nil)
     }
 
-    private mutating func start(_ request: RunStart, _ change: ChangeContext) throws(RefusalError) -> Outcome {
-        try tree.checkKeyAndValue(request.lock, valueCount: 0, settings)
-        try tree.leases.checkAlive(request.lease, change)
-        let old = schedule(of: request.lock)
-        let holder = locks.locks.record(request.lock.bytes)
-        if let run = old?.runs[0], run.result == .running, holder?.lease == request.lease {
-            return started(run)
-        }
-        try checkClocks(of: request, reached: old?.reached)
-        let now = request.leaderTime
-        let period = request.schedule.period(startedAt: now)
-        if var record = old, !record.isDue(period, retries: request.retries) {
+    private mutating func start(_ request: RunStart, _ change: ChangeContext) throws(RefusalError) -> RunAnswer {
+        let old = try schedule(of: request.lock, askedBy: request.lease, change)
+        if let run = run(in: old, of: request.lease) { return answer(.runStarted, to: request, run) }
+        let (now, schedule) = (request.leaderTime, request.schedule)
+        try checkClocks(
+            leader: now, caller: request.callerTime, tolerance: schedule.tolerance,
+            reached: old?.reached, early: schedule.early(atLevel: featureLevel))
+        let period = schedule.period(startedAt: now, level: featureLevel)
+        if let old, !old.isDue(period, retries: request.retries) {
+            var answer = answer(.runSkipped, to: request)
             // Monitoring follows a new schedule even before its first run.
-            if record.schedule != request.schedule {
-                record.schedule = request.schedule
-                store(record, change)
-            }
-            return outcome(.runSkipped, number: UInt64(now))
+            guard old.timetable != .periods(schedule) else { return answer }
+            var record = old
+            answer.isConflict = record.change(to: .periods(schedule), at: now, keepsLedger: hasCalendars)
+            // In a full state, the change goes unrecorded rather than failing a call that has nothing to do.
+            if !hasCalendars || (try? checkCapacity(for: record, replacing: old, change)) != nil { store(record, change) }
+            return answer
         }
-        guard holder == nil || holder?.lease == request.lease else { return outcome(.runBlocked, number: UInt64(now)) }
+        guard isFree(request.lock, for: request.lease) else { return answer(.runBlocked, to: request) }
 
-        let run = ScheduledRun(
-            token: Revision(holder?.token ?? change.revision), periodStart: period.lowerBound, startedAt: now,
-            clock: clock...clock, process: tree.leases.record(request.lease)?.process ?? [])
-        let record = StateMachine.record(old, adding: run, for: request)
-        try checkCapacity(for: record, replacing: old, change)
-        let claim = LockClaimRequest(lock: request.lock, lease: request.lease)
-        _ = try locks.acquire(claim, &tree.leases, clock: clock, settings, change)
-        store(record, change)
-        tree.charges.charge(.schedules, ConsulSpace.schedule.stored(record.lock.bytes), to: sender.account)
-        return started(run)
+        let run = newRun(under: request.lock, request.lease, for: period.lowerBound, at: now, change)
+        var record = old ?? ScheduleRecord(lock: request.lock, timetable: .periods(schedule), began: run.time)
+        // Nothing tells when a schedule was changed, so a gap counts only as far as both schedules have missed it.
+        var missed = record.missedBefore + (record.hasFailed ? 1 : 0)
+        if case .periods(let before) = record.timetable { missed = record.missedCount(of: before, at: run.time) }
+        var answer = answer(.runStarted, to: request, run)
+        answer.isConflict = record.change(to: .periods(schedule), at: now, keepsLedger: hasCalendars)
+        record.advance(to: run, missed: Swift.min(missed, record.missedCount(of: schedule, at: run.time)))
+        try begin(run, in: record, replacing: old, request.lease, change)
+        return answer
+    }
+
+    private func answer(_ status: OperationResult.Status, to request: RunStart, _ run: ScheduledRun? = nil) -> RunAnswer
+    {
+        var answer = RunAnswer(status, at: run?.startedAt ?? request.leaderTime)
+        answer.token = run.map { Int64(clamping: $0.token.rawValue) }
+        let period = request.schedule.period(startedAt: answer.time, level: featureLevel)
+        if period != request.schedule.period(startedAt: answer.time, level: ScheduleLimits.featureLevel) {
+            answer.period = period
+        }
+        return answer
+    }
+
+    // MARK: The steps of every start
+
+    func schedule(of lock: Key, askedBy lease: LeaseID, _ change: ChangeContext) throws(RefusalError) -> ScheduleRecord?
+    {
+        try tree.checkKeyAndValue(lock, valueCount: 0, settings)
+        try tree.leases.checkAlive(lease, change)
+        return schedule(of: lock)
+    }
+
+    /// Returns the run that is going on, if it is that of the lease.
+    func run(in record: ScheduleRecord?, of lease: LeaseID) -> ScheduledRun? {
+        guard let record, let run = record.runs.first, run.result == .running else { return nil }
+        return locks.locks.record(record.lock.bytes)?.lease == lease ? run : nil
     }
 
     /// A run that is recorded far in the future would block the job until then, so one clock is not trusted alone.
-    private func checkClocks(of request: RunStart, reached: Int64?) throws(RefusalError) {
-        let (now, schedule) = (request.leaderTime, request.schedule)
-        if let time = request.callerTime, abs(time - now) > schedule.tolerance {
-            throw RefusalError(.clocksDisagree, number: UInt64(now))
-        }
-        if let reached, reached > now + schedule.early + schedule.tolerance {
+    func checkClocks(leader now: Int64, caller: Int64?, tolerance: Int64, reached: Int64?, early: Int64 = 0)
+        throws(RefusalError)
+    {
+        if let caller, abs(caller - now) > tolerance { throw RefusalError(.clocksDisagree, number: UInt64(now)) }
+        if let reached, reached > now + early + tolerance {
             throw RefusalError(.runInFuture, number: UInt64(reached - now))
         }
     }
 
-    private static func record(_ old: ScheduleRecord?, adding run: ScheduledRun, for request: RunStart)
-        -> ScheduleRecord
+    func isFree(_ lock: Key, for lease: LeaseID) -> Bool { locks.locks.record(lock.bytes)?.lease ?? lease == lease }
+
+    func newRun(under lock: Key, _ lease: LeaseID, for time: Int64, at now: Int64, _ change: ChangeContext)
+        -> ScheduledRun
     {
-        let time = Swift.max(run.startedAt, run.periodStart)
-        var record = old ?? ScheduleRecord(lock: request.lock, schedule: request.schedule, began: time)
-        // Nothing tells when a schedule was changed, so a gap counts only as far as both schedules have missed it.
-        let missed = record.missedCount(at: time)
-        record.schedule = request.schedule
-        record.missedBefore = Swift.min(missed, record.missedCount(at: time), UInt64(ScheduleLimits.timeMax))
-        record.reached = Swift.max(record.reached, time)
-        record.runs = [run] + record.runs.prefix(ScheduleLimits.runsMax - 1)
-        return record
+        ScheduledRun(
+            token: Revision(locks.locks.record(lock.bytes)?.token ?? change.revision), periodStart: time,
+            startedAt: now, clock: clock...clock, process: tree.leases.record(lease)?.process ?? [])
     }
 
-    private func checkCapacity(
+    /// Gives the lock to the lease, and stores the record with the run added.
+    mutating func begin(
+        _ run: ScheduledRun, in record: ScheduleRecord, replacing old: ScheduleRecord?, _ lease: LeaseID,
+        _ change: ChangeContext
+    ) throws(RefusalError) {
+        var record = record
+        record.add(run)
+        try checkCapacity(for: record, replacing: old, change)
+        let claim = LockClaimRequest(lock: record.lock, lease: lease)
+        _ = try locks.acquire(claim, &tree.leases, clock: clock, settings, change)
+        storeAndCharge(record, change)
+    }
+
+    mutating func storeAndCharge(_ record: ScheduleRecord, _ change: ChangeContext) {
+        store(record, change)
+        tree.charges.charge(.schedules, ConsulSpace.schedule.stored(record.lock.bytes), to: sender.account)
+    }
+
+    func checkCapacity(
         for record: ScheduleRecord, replacing old: ScheduleRecord?, _ change: ChangeContext
     ) throws(RefusalError) {
         if old == nil { try checkShare(of: .schedules) }
@@ -123,20 +170,14 @@ extension StateMachine {
             bytesRemoved: old?.value.count ?? 0, reserve: hasShares ? .whole : .none, settings, change)
     }
 
-    private func started(_ run: ScheduledRun) -> Outcome {
-        let start = OperationResult(status: .runStarted, key: .root, node: nil, number: run.startedAt)
-        var grant = OperationResult(
-            status: .lockGranted, key: .root, node: nil, number: Int64(clamping: run.token.rawValue))
-        grant.step = 0
-        return Outcome(revision: revision, verdict: .applied([start, grant]))
-    }
+    // MARK: Results
 
     private mutating func finish(_ request: RunFinish, _ change: ChangeContext) throws(RefusalError) {
         let holder = locks.locks.record(request.lock.bytes)
         guard holder?.lease == request.lease, holder?.token == request.token.rawValue else {
             throw RefusalError(.staleToken, number: holder?.token)
         }
-        guard var record = schedule(of: request.lock), record.runs[0].token == request.token else {
+        guard var record = schedule(of: request.lock), record.runs.first?.token == request.token else {
             throw RefusalError(.notFound)
         }
         let result: ScheduledRun.Result = request.hasSucceeded ? .succeeded : .failed
@@ -149,7 +190,11 @@ extension StateMachine {
         record.runs[0].clock = startClock...Swift.max(startClock, clock)
         record.runs[0].result = result
         record.runs[0].exitCode = request.exitCode
-        if request.hasSucceeded { record.succeeded = record.reached }
+        if request.hasSucceeded, record.runs[0].kind == .makeUp {
+            record.missedBefore -= Swift.min(1, record.missedBefore)
+        } else if request.hasSucceeded {
+            record.succeeded = record.reached
+        }
         store(record, change)
     }
 

@@ -3,6 +3,17 @@ package import ConcordModel
 /// A schedule as the API writes it, such as `24h` or `month` with the offset `-2h`.
 package enum ScheduleText {
     package static let rule = "a period is month, or from 1s to 31d; its offset must be shorter, and may be negative"
+    package static let lateRule = "late is a duration from 1m to 366d"
+
+    /// A timetable for people, such as `once per 1d` or `'0 7 * * *' in UTC`.
+    package static func text(_ timetable: Timetable) -> String {
+        switch timetable {
+        case .calendar(let calendar): "'\(calendar.cron)' in \(calendar.zone)"
+        case .periods(let schedule):
+            "once per \(text(schedule.length))"
+                + (schedule.offset == 0 ? "" : ", offset \(text(milliseconds: schedule.offset))")
+        }
+    }
 
     package static func schedule(period: String, offset: String?) -> Schedule? {
         guard let length = length(period), let offset = milliseconds(offset ?? "0s") else { return nil }
@@ -34,24 +45,41 @@ package enum ScheduleText {
 /// The body of `POST /v1/schedules/{path}`.
 package struct RunStartRequest: RequestDocument, Equatable, Sendable {
     package var lease: String
-    package var period: String
+    package var period: String?
     package var offset: String?
+    package var cron: String?
+    package var zone: String?
+    package var late: String?
     package var retry: Bool?
+    /// The time whose run is asked for.
+    package var named: String?
+    package var afterMilliseconds: Int64?
     /// The caller's wall clock.
     package var timeMilliseconds: Int64?
 
-    package static var members: [String] { ["lease", "period", "offset", "retry", "time_ms"] }
+    package static var members: [String] {
+        ["lease", "period", "offset", "cron", "zone", "late", "retry", "for", "after_ms", "time_ms"]
+    }
 
-    package init(lease: String, _ schedule: Schedule, retries: Bool, timeMilliseconds: Int64?) {
-        self.lease = lease
-        period = ScheduleText.text(schedule.length)
-        offset = ScheduleText.text(milliseconds: schedule.offset)
+    /// The lease and the time are filled in for each attempt.
+    package init(_ timetable: Timetable, retries: Bool) {
+        lease = ""
         retry = retries
-        self.timeMilliseconds = timeMilliseconds
+        switch timetable {
+        case .periods(let schedule):
+            period = ScheduleText.text(schedule.length)
+            offset = ScheduleText.text(milliseconds: schedule.offset)
+        case .calendar(let calendar):
+            cron = calendar.cron
+            zone = calendar.zone
+            late = calendar.late.map(ScheduleText.text(milliseconds:))
+        }
     }
 
     private enum CodingKeys: String, CodingKey {
-        case lease, period, offset, retry
+        case lease, period, offset, cron, zone, late, retry
+        case named = "for"
+        case afterMilliseconds = "after_ms"
         case timeMilliseconds = "time_ms"
     }
 }
@@ -65,6 +93,8 @@ package struct RunStartDocument: Codable, Equatable, Sendable {
         case skipped
         /// The period needs a run, or may need another, but somebody else holds the lock.
         case blocked
+        /// The next occurrence is close, and the caller should ask again then.
+        case early
     }
 
     package var path: String
@@ -75,6 +105,14 @@ package struct RunStartDocument: Codable, Equatable, Sendable {
     package var timeMilliseconds: Int64
     package var periodStartMilliseconds: Int64
     package var periodEndMilliseconds: Int64
+    package var occurrence: String?
+    package var zone: String?
+    /// The time until the next occurrence or, if blocked, for which this one can still start.
+    package var waitMilliseconds: Int64?
+    /// Why an occurrence is skipped: `done` or `too_late`.
+    package var reason: String?
+    /// True if the request has changed the schedule back to the one before, and otherwise absent.
+    package var conflict: Bool?
 
     package init(path: String, _ outcome: Outcome, token: UInt64?, time: Int64, period: Range<Int64>) {
         self.path = path
@@ -86,7 +124,8 @@ package struct RunStartDocument: Codable, Equatable, Sendable {
     }
 
     private enum CodingKeys: String, CodingKey {
-        case path, outcome, token
+        case path, outcome, token, occurrence, zone, reason, conflict
+        case waitMilliseconds = "wait_ms"
         case timeMilliseconds = "time_ms"
         case periodStartMilliseconds = "period_start_ms"
         case periodEndMilliseconds = "period_end_ms"
@@ -125,8 +164,10 @@ package struct RunDocument: Codable, Equatable, Sendable {
     package var durationMilliseconds: UInt64?
     package var exitCode: Int?
     package var process: ProcessDocument?
+    package var occurrence: String?
 
-    init(_ run: ScheduledRun) {
+    package init(_ run: ScheduledRun, occurrence: String?) {
+        self.occurrence = occurrence
         token = run.token.rawValue
         periodStartMilliseconds = run.periodStart
         startedMilliseconds = run.startedAt
@@ -144,7 +185,7 @@ package struct RunDocument: Codable, Equatable, Sendable {
     }
 
     private enum CodingKeys: String, CodingKey {
-        case token, result, process
+        case token, result, process, occurrence
         case periodStartMilliseconds = "period_start_ms"
         case startedMilliseconds = "started_ms"
         case durationMilliseconds = "duration_ms"
@@ -154,21 +195,69 @@ package struct RunDocument: Codable, Equatable, Sendable {
 
 /// The response to `GET /v1/schedules/{path}`.
 package struct ScheduleDocument: Codable, Equatable, Sendable {
+    /// How a job with a calendar stands.
+    package enum State: String, Sendable {
+        case ok, due, running, late, missed, failed, unknown
+    }
+
+    package struct NextTime: Codable, Equatable, Sendable {
+        package var occurrence: String
+        /// RFC 3339, with the offset of the job's zone.
+        package var time: String
+        package var timeMilliseconds: Int64
+
+        package init(occurrence: String, time: String, timeMilliseconds: Int64) {
+            self.occurrence = occurrence
+            self.time = time
+            self.timeMilliseconds = timeMilliseconds
+        }
+
+        private enum CodingKeys: String, CodingKey {
+            case occurrence, time
+            case timeMilliseconds = "time_ms"
+        }
+    }
+
+    package struct Conflict: Codable, Equatable, Sendable {
+        package var other: String
+        package var timeMilliseconds: Int64
+
+        private enum CodingKeys: String, CodingKey {
+            case other
+            case timeMilliseconds = "time_ms"
+        }
+    }
+
     package var path: String
+    /// `cron` for a calendar, since older clients need this member and the next.
     package var period: String
     package var offset: String
     /// The periods since the first run that ended without a success.
     package var missed: UInt64
     /// Newest first.
     package var runs: [RunDocument]
+    package var cron: String?
+    package var zone: String?
+    package var late: String?
+    /// The raw value of a `State`.
+    package var state: String?
+    package var next: [NextTime]?
+    package var conflict: Conflict?
 
     /// - Parameter time: the wall clock of the member that answers.
-    package init(_ record: ScheduleRecord, at time: Int64) {
+    package init(_ record: ScheduleRecord, at time: Int64, missed: UInt64, runs: [RunDocument]) {
+        let asked = RunStartRequest(record.timetable, retries: false)
         path = record.lock.text
-        period = ScheduleText.text(record.schedule.length)
-        offset = ScheduleText.text(milliseconds: record.schedule.offset)
-        missed = record.missedCount(at: time)
-        runs = record.runs.map(RunDocument.init)
+        period = asked.period ?? "cron"
+        offset = asked.offset ?? "0s"
+        cron = asked.cron
+        zone = asked.zone
+        late = asked.late
+        self.missed = missed
+        self.runs = runs
+        conflict = record.rival(at: time).map {
+            Conflict(other: ScheduleText.text($0.timetable), timeMilliseconds: $0.seenAt)
+        }
     }
 }
 

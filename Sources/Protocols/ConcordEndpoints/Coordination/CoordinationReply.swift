@@ -22,7 +22,7 @@ enum CoordinationReply: Equatable, Sendable {
     case service(name: [UInt8], InstanceFilter, ifNoneMatch: [[UInt8]])
     case services(ServicesFormat)
     case serviceChanges(name: [UInt8])
-    indirect case runStart(Schedule, callerTime: Int64?)
+    indirect case runStart(Timetable, callerTime: Int64?)
     case changedSchedule
     case schedule
     case schedules
@@ -48,6 +48,10 @@ enum ServicesFormat: Sendable {
 extension PendingReply {
     var coordinationReply: CoordinationReply? {
         if case .coordination(let reply) = kind { reply } else { nil }
+    }
+
+    @inline(__always) var isRunStart: Bool {
+        if case .coordination(.runStart) = kind { true } else { false }
     }
 
     var isLockClaim: Bool {

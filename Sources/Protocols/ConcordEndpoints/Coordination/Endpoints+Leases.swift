@@ -22,7 +22,6 @@ extension Endpoints {
         case .releaseLock: return try releaseLock(request, parameters)
         case .readLock: return try readLock(request, parameters)
         case .listLocks: return try listLocks(request, parameters)
-        case .startRun: return try startRun(request, parameters)
         case .finishRun: return try finishRun(request, parameters)
         case .forgetSchedule: return try forgetSchedule(request, parameters)
         case .readSchedule: return try readSchedule(request, parameters)
@@ -40,7 +39,7 @@ extension Endpoints {
         case .watch: return try watch(request, parameters)
         case .watchMany: return try watchMany(request, parameters)
         case .readNode, .putNode, .createSequential, .increment, .deleteNode, .transact, .importNodes, .publish,
-            .readTopic, .setRetention, .deleteTopic, .listTopics, .readCluster, .moveLeadership,
+            .startRun, .readTopic, .setRetention, .deleteTopic, .listTopics, .readCluster, .moveLeadership,
             .changeMembers, .cancelMemberChange, .readSettings, .changeSettings, .readSnapshot, .readStatus,
             .readVersion, .checkLive, .checkReady, .readAccess, .changeAccess, .removeAccess, .readMetrics,
             .readCapacity, .setQuota, .removeQuota, .readActivity, .diagnose:

@@ -1,5 +1,7 @@
 import ConcordAPI
 import ConcordBytes
+import ConcordCalendar
+import ConcordGateway
 import ConcordHTTP
 import ConcordModel
 import ConcordReplica
@@ -7,22 +9,35 @@ import ConcordReplica
 // Handlers and responses for /v1/schedules.
 
 extension Endpoints {
-    func startRun(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
+    func startRun(_ request: HTTPRequest, _ parameters: QueryParameters, _ localMember: LocalMember) throws(Problem)
+        -> EndpointDecision
+    {
         let lock = try scheduledLock(request)
         try EndpointLimits.check(documentOf: request)
         let document = try JSONDocument.decodeRequest(RunStartRequest.self, from: request.body)
-        guard let schedule = ScheduleText.schedule(period: document.period, offset: document.offset) else {
-            throw Problem(.invalidRequest, ScheduleText.rule)
-        }
         guard (0...ScheduleLimits.timeMax).contains(document.timeMilliseconds ?? 0) else {
             throw Problem(.invalidRequest, "time_ms is the caller's clock, in milliseconds since 1970")
+        }
+        guard document.cron == nil else {
+            let start = try OccurrenceStart(lock, byCalendar: document, localMember)
+            let reply = CoordinationReply.runStart(
+                start.timetable, callerTime: start.callerTime ?? start.excerpt.time)
+            return try write(.lock(.schedule(.startOccurrence(start))), .coordination(reply), lock, request, parameters)
+        }
+        guard let period = document.period else { throw Problem(.invalidRequest, "send either cron or period") }
+        guard document.zone == nil, document.late == nil, document.afterMilliseconds == nil else {
+            throw Problem(.invalidRequest, "zone, late and after_ms go with cron, and not with period")
+        }
+        guard let schedule = ScheduleText.schedule(period: period, offset: document.offset) else {
+            throw Problem(.invalidRequest, ScheduleText.rule)
         }
         let start = RunStart(
             lock: lock, lease: try LeaseID(document.lease), schedule: schedule, retries: document.retry ?? false,
             callerTime: document.timeMilliseconds)
+        let named = try document.named.map { text throws(Problem) in try OccurrenceStart(start, for: text) }
         return try write(
-            .lock(.schedule(.start(start))), .coordination(.runStart(schedule, callerTime: start.callerTime)), lock,
-            request, parameters)
+            .lock(.schedule(named.map { .startOccurrence($0) } ?? .start(start))),
+            .coordination(.runStart(.periods(schedule), callerTime: start.callerTime)), lock, request, parameters)
     }
 
     func finishRun(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
@@ -70,31 +85,57 @@ extension Endpoints {
 }
 
 extension ReplyWriter {
-    func write(start results: [OperationResult], _ schedule: Schedule, key: Key, into writer: inout ByteWriter) {
-        guard let time = results.first?.number,
-            (0...ScheduleLimits.timeMax).contains(time)
-        else { return writeMismatch(into: &writer) }
-        let status = results[0].status
-        let document = RunStartDocument(
-            path: key.text, status == .runStarted ? .started : status == .runBlocked ? .blocked : .skipped,
-            token: results.dropFirst().first?.number.map { UInt64(clamping: $0) }, time: time,
-            period: schedule.period(startedAt: time))
-        write(status == .runStarted ? 201 : 200, document, into: &writer)
+    func write(start results: [OperationResult], _ timetable: Timetable, key: Key, into writer: inout ByteWriter) {
+        guard var answer = RunAnswer(results) else { return writeMismatch(into: &writer) }
+        if answer.period == nil, case .periods(let schedule) = timetable {
+            answer.period = schedule.period(startedAt: answer.time, level: ScheduleLimits.featureLevel)
+        }
+        guard let period = answer.period else { return writeMismatch(into: &writer) }
+        let outcomes: [OperationResult.Status: RunStartDocument.Outcome] = [
+            .runStarted: .started, .runBlocked: .blocked, .runEarly: .early,
+        ]
+        var document = RunStartDocument(
+            path: key.text, outcomes[answer.status] ?? .skipped, token: answer.token.map { UInt64(clamping: $0) },
+            time: answer.time, period: period)
+        document.occurrence = ReplyWriter.text(ofName: answer.name)
+        document.zone = timetable.calendar?.zone
+        document.waitMilliseconds = answer.wait
+        if document.outcome == .skipped, document.zone != nil { document.reason = answer.isTooLate ? "too_late" : "done" }
+        document.conflict = answer.isConflict ? true : nil
+        write(document.outcome == .started ? 201 : 200, document, into: &writer)
     }
 
     func write(_ record: ScheduleRecord?, key: Key, into writer: inout ByteWriter) {
         guard let record else {
             return write(Problem(.notFound, "no run is recorded for this lock", path: key.text), into: &writer)
         }
-        write(200, ScheduleDocument(record, at: wallTime), into: &writer)
+        write(200, document(of: record, runs: record.runs, nextCount: EndpointLimits.nextTimesCount), into: &writer)
     }
 
     func write(_ records: [ScheduleRecord], into writer: inout ByteWriter) {
-        let schedules = records.map { ScheduleDocument($0, at: wallTime) }
+        let schedules = records.map { document(of: $0, runs: Array($0.runs.prefix(1)), nextCount: 1) }
         write(200, ScheduleListDocument(revision: revision.rawValue, schedules: schedules), into: &writer)
     }
 
-    private var wallTime: Int64 { min(Int64(clamping: localMember.wallSeconds), ScheduleLimits.timeMax / 1000) * 1000 }
+    private func document(of record: ScheduleRecord, runs: [ScheduledRun], nextCount: Int) -> ScheduleDocument {
+        let outlook = ScheduleOutlook(record, wallMilliseconds: UInt64(localMember.wallTime), zones: localMember.zones)
+        var document = ScheduleDocument(
+            record, at: outlook.now, missed: outlook.missedCount,
+            runs: runs.map { RunDocument($0, occurrence: ReplyWriter.text(ofName: $0.name)) })
+        document.state = outlook.state?.rawValue
+        guard document.state != nil else { return document }
+        let zone = outlook.calendar?.zone ?? .utc
+        document.next = outlook.nextOccurrences(nextCount).map {
+            ScheduleDocument.NextTime(occurrence: "\($0.name)", time: zone.format($0.time), timeMilliseconds: $0.time)
+        }
+        return document
+    }
+
+    private static func text(ofName name: Int64?) -> String? { name.flatMap(OccurrenceName.init)?.description }
+}
+
+extension LocalMember {
+    var wallTime: Int64 { min(Int64(clamping: wallSeconds), ScheduleLimits.timeMax / 1000) * 1000 }
 }
 
 extension Problem {
@@ -112,6 +153,14 @@ extension Problem {
             detail =
                 "the latest run is \(number / 1000) s in the future, so nothing was started; set the leader's clock "
                 + "or, if it is right now, forget the schedule"
+        case .namedRunRule:
+            detail =
+                switch NamedRunRule(rawValue: refusal.number ?? 0) {
+                case .otherTimetable: "this lock has no records of that schedule, so that run may have started before"
+                case .inFuture: "that time has not come yet"
+                case .hasRun: "a run for that time has started before; only one without a success can be retried"
+                case .beforeRecords, nil: "the records do not reach back to that time, so its run may have started before"
+                }
         default: detail = "a run of this schedule is going on; wait for its end, or evict its holder"
         }
         self.init(.conflict, detail, path: pending.key.text)

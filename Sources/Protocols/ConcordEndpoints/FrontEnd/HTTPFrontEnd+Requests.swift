@@ -138,7 +138,8 @@ extension HTTPFrontEnd {
         // Without `consume`, the request's body would be copied.
         switch consume decision {
         case .respond(let reply): if !passProbe(request, on: connection) { respond(with: reply, on: connection) }
-        case .submit(let body, let timeoutMilliseconds, let pending):
+        case .submit(var body, let timeoutMilliseconds, let pending):
+            if pending.isRunStart { body = addingBacklog(to: body) }
             submit(body, timeoutMilliseconds: timeoutMilliseconds, pending, on: connection)
         }
     }

@@ -57,6 +57,7 @@ package final class HTTPFrontEnd: FrontEnd {
         largeBody = service == nil ? EndpointLimits.largeBody : HTTPLargeBody(paths: [], bytesMax: 0)
         self.gateway = gateway
         lastMember = LocalMember(status: gateway.member.status, readiness: .init(gateway.member))
+        lastMember.zones = gateway.environment.zones
         watches = WatchHub(gateway)
         otherRoute = (service?.table ?? Endpoints.table).count
         metrics = RequestMetrics(routesCount: otherRoute + 1)

@@ -170,7 +170,7 @@ extension Problem {
             self.init(ofCoordination: refusal, path: path)
         case .readsTooLarge, .tooMuchWork, .messageTooLarge: self.init(ofSize: refusal, path: path)
         case .unauthenticated, .forbidden, .accessRule: self.init(ofAccess: refusal, for: pending)
-        case .clocksDisagree, .runInFuture, .runInProgress: self.init(ofSchedule: refusal, for: pending)
+        case .clocksDisagree, .runInFuture, .runInProgress, .namedRunRule: self.init(ofSchedule: refusal, for: pending)
         case .sessionMoved: self.init(.conflict, "the session has moved to another connection", path: path)
         case .memberInfoOutdated, .otherTerm, .etcdRule:
             self.init(.internal, "the write belongs to an earlier leadership and had no effect", path: path)

@@ -32,8 +32,8 @@ extension ReplyWriter {
             problem.valuesOmitted = outcome.valuesOmitted
             write(problem, into: &writer)
         case .applied(let results):
-            if case .coordination(.runStart(let schedule, _)) = pending.kind {
-                return write(start: results, schedule, key: pending.key, into: &writer)
+            if case .coordination(.runStart(let timetable, _)) = pending.kind {
+                return write(start: results, timetable, key: pending.key, into: &writer)
             }
             guard let result = results.first, results.count == 1 else { return writeMismatch(into: &writer) }
             if case .access(let reply) = pending.kind { return write(applied: reply, into: &writer) }

@@ -30,6 +30,7 @@ package struct Diagnosis {
         checkVersions()
         checkSpace()
         checkAccess()
+        if let gateway { checkSchedules(zones: gateway.environment.zones) }
     }
 
     /// The worst first.

@@ -1,19 +1,40 @@
+import ConcordAPI
+import ConcordCalendar
 import ConcordModel
 package import ConcordState
 
 extension MetricsText {
-    /// Writes three series for each schedule. They follow from the state and this member's clock, so a period counts
-    /// as missed even if no machine is left to ask for it.
-    package mutating func addSchedules(_ state: StateMachine, wallMilliseconds: UInt64) {
-        let now = min(Int64(clamping: wallMilliseconds), ScheduleLimits.timeMax)
-        let records = state.schedules(below: .root)
-        let labels: [Labels] = records.map { [("lock", $0.lock.text)] }
-        let owed = records.map(\.owedPeriod)
-        begin(.gauge, "concord_schedule_missed_periods", "Periods that have ended without a successful run.")
-        for (record, labels) in zip(records, labels) { sample(record.missedCount(at: now), labels) }
-        begin(.gauge, "concord_schedule_due_seconds", "Time since the first period after the latest success began.")
-        for (period, labels) in zip(owed, labels) { sample(Double(max(0, now - period.lowerBound)) / 1000, labels) }
-        begin(.gauge, "concord_schedule_period_seconds", "The length of that period.")
-        for (period, labels) in zip(owed, labels) { sample(Double(period.count) / 1000, labels) }
+    /// Writes the series of each schedule. They follow from the state and this member's clock, so a period counts as
+    /// missed even if no machine is left to ask for it.
+    package mutating func addSchedules(
+        _ state: StateMachine, wallMilliseconds: UInt64, zones: ZoneDatabase = ZoneDatabase()
+    ) {
+        let jobs = state.schedules(below: .root).map {
+            ScheduleOutlook($0, wallMilliseconds: wallMilliseconds, zones: zones)
+        }
+        func add(_ name: String, _ help: String, _ value: (ScheduleOutlook) -> (some Numeric & CustomStringConvertible)?) {
+            begin(.gauge, name, help)
+            for job in jobs {
+                if let value = value(job) { sample(value, [("lock", job.record.lock.text)]) }
+            }
+        }
+        // A member that lacks the zone says nothing, rather than outvoting the others.
+        add("concord_schedule_missed_periods", "Periods or occurrences that have passed without a successful run.") {
+            $0.state == .unknown ? nil : $0.missedCount
+        }
+        add("concord_schedule_due_seconds", "Time since the first period after the latest success began.") { job in
+            job.owed.map { Double(max(0, job.now - $0.lowerBound)) / 1000 }
+        }
+        add("concord_schedule_period_seconds", "The length of that period.") { $0.owed.map { Double($0.count) / 1000 } }
+        add("concord_schedule_failed", "Whether the latest run has failed or is lost.") { $0.record.hasFailed ? 1 : 0 }
+        add("concord_schedule_conflicts", "How often the schedule was changed back to the one before.") {
+            $0.record.ledger?.conflictsCount ?? 0
+        }
+        add("concord_schedule_late_seconds", "For how long an occurrence without a run has been late.") {
+            $0.calendar == nil ? nil : Double($0.lateMilliseconds) / 1000
+        }
+        add("concord_schedule_next_timestamp_seconds", "The time of the next occurrence.") {
+            $0.nextOccurrences(1).first.map { $0.time / 1000 }
+        }
     }
 }

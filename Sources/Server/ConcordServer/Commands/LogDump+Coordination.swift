@@ -97,6 +97,13 @@ extension LogDump {
             writeText("offset", Array(ScheduleText.text(milliseconds: start.schedule.offset).utf8), into: &writer)
             writeNumber("leader_time_ms", UInt64(start.leaderTime), into: &writer)
             if let time = start.callerTime { writeNumber("caller_time_ms", UInt64(time), into: &writer) }
+        case .startOccurrence(let start):
+            begin(start.retries ? "start_or_retry_occurrence" : "start_occurrence", into: &writer)
+            write(start.lease, into: &writer)
+            writeText("schedule", Array(ScheduleText.text(start.timetable).utf8), into: &writer)
+            writeNumber("leader_time_ms", UInt64(start.leaderTime), into: &writer)
+            if let time = start.callerTime { writeNumber("caller_time_ms", UInt64(time), into: &writer) }
+            if let named = start.named { writeNumber("for", UInt64(named), into: &writer) }
         case .finish(let finish):
             begin(finish.hasSucceeded ? "complete_run" : "fail_run", into: &writer)
             write(finish.lease, into: &writer)

@@ -105,7 +105,7 @@ struct MetricsPage {
         page.add(.gauge, "concord_leases", state.leasesCount, "Live leases.")
         page.add(.gauge, "concord_locks", state.locksCount, "Held locks.")
         metrics.oldestLocks.write(state, wallMilliseconds: SystemClock.wallMilliseconds(), to: &page)
-        page.addSchedules(state, wallMilliseconds: SystemClock.wallMilliseconds())
+        page.addSchedules(state, wallMilliseconds: SystemClock.wallMilliseconds(), zones: gateway.environment.zones)
         flag(
             "concord_state_diverged", status.agreement == .diverged || status.agreement == .divided,
             "Whether this member's state differs from that of the others.")

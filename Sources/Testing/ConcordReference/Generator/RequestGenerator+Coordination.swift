@@ -38,6 +38,10 @@ extension RequestGenerator {
         switch below(20) {
         case 0..<9:
             request.method = "POST"
+            guard conditions.hasOldMembers || chance(55) else {
+                request.document = occurrenceRequest()
+                break
+            }
             let wait = maybe(65, pick(["0s", "\(50 + below(700))ms", "\(50 + below(700))ms", "1h"]))
             request.document =
                 ["lease": lease(), "wait": wait]
@@ -72,6 +76,7 @@ extension RequestGenerator {
                 "lease": lease(), "period": pick(["1s", "1s", "1s", "2s", "1h"]),
                 "offset": maybe(20, pick(["0s", "300ms", "-500ms"])), "retry": maybe(60, chance(80)),
                 "time_ms": maybe(30, pick([1_700_000_000_000, 1_700_000_000_000, 1_700_000_070_000, 0])),
+                "for": conditions.hasOldMembers ? nil : maybe(20, "2023-11-14T22:13:\(20 + below(8))Z"),
             ]
         case 9..<15:
             let grant = recent(known.tokens)
@@ -88,6 +93,17 @@ extension RequestGenerator {
         default: break
         }
         return request
+    }
+
+    /// The members' clocks begin at 22:13:20. The caller always sends its time, since the model does not know theirs.
+    private func occurrenceRequest() -> JSON {
+        let common: JSON = [
+            "lease": lease(), "zone": maybe(30, "UTC"), "late": maybe(30, "1m"), "retry": maybe(60, chance(80)),
+            "time_ms": 1_700_000_000_000 + pick([0, 0, 0, 35_000, 400_000]),
+        ]
+        guard chance(75) else { return common + ["cron": "* * * * *", "for": "2023-11-14T22:\(pick([12, 13, 13, 14]))"] }
+        let cron = pick(["* * * * *", "* * * * *", "*/2 * * * *", "14 * * * *"])
+        return common + ["cron": cron, "after_ms": maybe(15, 1_699_999_980_000 - below(2))]
     }
 
     func guardRequest() -> APIRequest {

@@ -7,16 +7,80 @@ struct ScheduledJob {
         let startedAt: Int
         let startClock: Int
         let process: JSON?
+        var occurrence: String?
+        /// A time in the period for which it counts.
+        var time: Int
+        /// Whether it was named after a later one had started.
+        var isMakeUp = false
         var ending: JSON?
+
+        var hasSucceeded: Bool { ending?["result"] == .string("succeeded") }
     }
 
-    var period: String
-    var offset: String
+    /// What a request says about the times of its job.
+    struct Line: Equatable {
+        var period = "cron"
+        var offset = "0s"
+        var cron: String?
+
+        var length: Int { period.milliseconds ?? 1 }
+        var text: String {
+            cron.map { "'\($0)' in UTC" } ?? "once per \(period)" + (offset == "0s" ? "" : ", offset \(offset)")
+        }
+
+        /// The generator's lengths divide a day, so any midnight is a boundary.
+        func beginning(at time: Int) -> Int {
+            let shift = offset.hasPrefix("-") ? -(String(offset.dropFirst()).milliseconds ?? 0) : offset.milliseconds ?? 0
+            return (time - shift) / length * length + shift
+        }
+    }
+
+    var line: Line
+    var late: String?
+    var previous: Line?
+    var conflictAt: Int?
     /// Newest first, and all of them.
     var runs: [Run] = []
+    /// When the calendar took effect.
+    var since = -1
+    /// Only later times can be named. It is fixed by the first change or named run.
+    var horizon: Int?
+    /// The period of the latest run, after a change to a calendar.
+    var inherited: Range<Int>?
 
-    /// A time in the period of each of these runs.
-    static func times(of runs: [Run]) -> [Int] { runs.map { max($0.startedAt, $0.periodStart) } }
+    var reached: Int { runs.map(\.time).max() ?? -1 }
+    var latestRun: Run? { runs.first { !$0.isMakeUp } }
+
+    var openedHorizon: Int { horizon ?? (runs.count < 20 ? (runs.last?.periodStart ?? 0) - 1 : runs[19].time) }
+
+    /// - Returns: whether the line is the one that the present one has replaced.
+    mutating func change(to new: Line, at now: Int) -> Bool {
+        guard new != line else { return false }
+        if line.cron == nil, new.cron != nil, let run = latestRun, run.occurrence == nil {
+            let start = line.beginning(at: reached)
+            inherited = min(start, run.startedAt - 60_000)..<start + line.length
+        }
+        horizon = openedHorizon
+        conflictAt = new == previous ? now : nil
+        previous = line
+        line = new
+        if new.cron == nil { late = nil }
+        return conflictAt != nil
+    }
+
+    func isDue(_ start: Int, of line: Line, retries: Bool) -> Bool {
+        let times = runs.map(\.time)
+        let hasSuccess = runs.indices.contains {
+            runs[$0].hasSucceeded && !runs[$0].isMakeUp && times[$0...].contains { $0 >= start }
+        }
+        return reached < start || retries && !hasSuccess && reached < start + line.length
+    }
+
+    /// Whether the runs that the product keeps allow one for a time before the latest.
+    func allowsMakeUp(in times: Range<Int>, retries: Bool) -> Bool {
+        times.lowerBound > openedHorizon
+            && !runs.prefix(20).contains { times.contains($0.time) && (!retries || $0.hasSucceeded) }
+    }
 }
 
 extension ClusterModel {
@@ -39,57 +103,95 @@ extension ClusterModel {
         return ModelReply(200, ["path": path, "revision": revision])
     }
 
-    private func currentRun(_ path: String) -> ScheduledJob.Run? {
+    func currentRun(_ path: String) -> ScheduledJob.Run? {
         schedules[path]?.runs.first { $0.ending == nil && $0.token == locks.held[path]?.token }
     }
 
     private mutating func startRun(_ request: APIRequest) throws(ModelReply) -> ModelReply {
         let (path, lease, body) = (request.path, request.claimingLease, request.body)
-        let (period, offset) = (body["period"]?.string ?? "", body["offset"]?.string ?? "0s")
-        let length = period.milliseconds ?? 1
-        let shift = offset.hasPrefix("-") ? -(String(offset.dropFirst()).milliseconds ?? 0) : offset.milliseconds ?? 0
-        let (early, tolerance) = (min(length / 10, 60_000), max(length, 60_000))
-        // The generator's lengths divide a day, so any midnight is a boundary.
-        func beginning(at time: Int) -> Int { (time + early - shift) / length * length + shift }
-        func reply(_ outcome: String, at time: Int, token: Int? = nil) -> ModelReply {
-            let start = beginning(at: time)
-            let times: JSON = ["time_ms": time, "period_start_ms": start, "period_end_ms": start + length]
-            return ModelReply(token == nil ? 200 : 201, times + ["path": path, "outcome": outcome, "token": token])
-        }
         try checkSize(of: path, nil)
         try checkAlive(lease)
-        let holder = locks.held[path]?.holder.lease
-        if let run = currentRun(path), holder == lease { return reply("started", at: run.startedAt, token: run.token) }
-        let now = command?.leaderMilliseconds ?? 0
-        let runs = schedules[path]?.runs ?? []
-        let (start, times) = (beginning(at: now), ScheduledJob.times(of: runs))
-        guard abs((body["time_ms"]?.number ?? now) - now) <= tolerance, times.max() ?? 0 <= now + early + tolerance
-        else { throw .problem("conflict") }
-        let hasSuccess = runs.indices.contains {
-            runs[$0].ending?["result"] == .string("succeeded") && times[$0...].contains { $0 >= start }
+        guard body["cron"] == nil else { return try startOccurrence(request) }
+        let line = ScheduledJob.Line(period: body["period"]?.string ?? "", offset: body["offset"]?.string ?? "0s")
+        let (named, retries) = (ModelCalendar.time(body["for"]), body["retry"]?.isTrue == true)
+        let early = named == nil ? min(line.length / 10, featureLevel >= 6 ? 45_000 : 60_000) : 0
+        func reply(_ outcome: String, at time: Int, _ start: Int, _ more: JSON = [:]) -> ModelReply {
+            let times: JSON = ["time_ms": time, "period_start_ms": start, "period_end_ms": start + line.length]
+            return ModelReply(outcome == "started" ? 201 : 200, times + ["path": path, "outcome": outcome] + more)
         }
-        let isRetry = body["retry"]?.isTrue == true && !hasSuccess && times.allSatisfy { $0 < start + length }
-        guard isRetry || times.allSatisfy({ $0 < start }) else {
-            if schedules[path]?.period != period || schedules[path]?.offset != offset {
-                schedules[path] = ScheduledJob(period: period, offset: offset, runs: runs)
+        if let run = currentRun(path), locks.held[path]?.holder.lease == lease {
+            let start = line.beginning(at: named == nil ? run.startedAt + early : run.periodStart)
+            let occurrence = named == nil ? nil : run.occurrence
+            return reply("started", at: run.startedAt, start, ["token": run.token, "occurrence": occurrence])
+        }
+        let now = try leaderTime(for: request, tolerance: named == nil ? max(line.length, 60_000) : 300_000, early: early)
+        let start = line.beginning(at: named ?? now + early)
+        var job = schedules[path] ?? ScheduledJob(line: line)
+        let isDue = job.isDue(start, of: line, retries: retries)
+        if named != nil {
+            let isBefore = start + line.length <= job.reached
+            guard schedules[path]?.line == line, start <= now,
+                isDue || isBefore && job.allowsMakeUp(in: start..<start + line.length, retries: retries)
+            else { throw .problem("conflict") }
+            job.horizon = job.openedHorizon
+        }
+        let isConflict = job.change(to: line, at: now) && featureLevel >= 6
+        if featureLevel < 6 { job = ScheduledJob(line: line, runs: job.runs) }
+        let conflict: JSON = ["conflict": isConflict ? true : nil]
+        guard isDue || named != nil else {
+            if schedules[path]?.line != line {
+                schedules[path] = job
                 commit()
             }
-            return reply("skipped", at: now)
+            return reply("skipped", at: now, start, conflict)
         }
-        guard holder ?? lease == lease else { return reply("blocked", at: now) }
-        if runs.isEmpty { try checkRoom(forNodes: 1) }
-        if holder == nil {
+        guard isFree(for: request) else {
+            return reply("blocked", at: now, start, ["wait_ms": named == nil ? nil : 86_400_000])
+        }
+        let token = try begin(job, for: request, at: now, periodStart: start) {
+            $0.time = named == nil ? max(now, start) : start
+            $0.isMakeUp = !isDue
+        }
+        return reply("started", at: now, start, conflict + ["token": token])
+    }
+
+    func leaderTime(for request: APIRequest, tolerance: Int, early: Int = 0) throws(ModelReply) -> Int {
+        let now = command?.leaderMilliseconds ?? 0
+        guard abs((request.body["time_ms"]?.number ?? now) - now) <= tolerance,
+            schedules[request.path]?.reached ?? 0 <= now + early + tolerance
+        else { throw .problem("conflict") }
+        return now
+    }
+
+    func isFree(for request: APIRequest) -> Bool {
+        locks.held[request.path]?.holder.lease ?? request.claimingLease == request.claimingLease
+    }
+
+    /// Grants the lock, and stores the job with a new run.
+    /// - Returns: the fencing token.
+    mutating func begin(
+        _ job: ScheduledJob, for request: APIRequest, at now: Int, periodStart: Int,
+        _ complete: (inout ScheduledJob.Run) -> Void
+    ) throws(ModelReply) -> Int {
+        let (path, lease) = (request.path, request.claimingLease)
+        if schedules[path] == nil { try checkRoom(forNodes: 1) }
+        if locks.held[path] == nil {
             let claim = Locks.Claim(lease: lease, value: nil)
             locks.held[path] = Locks.Lock(holder: claim, token: nextRevision, grantedAt: wallMilliseconds, revision: 0)
             touch(lease)
             noteChange(ofLock: path)
         }
-        let run = ScheduledJob.Run(
-            token: locks.held[path]?.token ?? 0, periodStart: start, startedAt: now, startClock: clock,
-            process: leases[lease]?.process)
-        schedules[path] = ScheduledJob(period: period, offset: offset, runs: [run] + runs)
+        var run = ScheduledJob.Run(
+            token: locks.held[path]?.token ?? 0, periodStart: periodStart, startedAt: now, startClock: clock,
+            process: leases[lease]?.process, time: periodStart)
+        complete(&run)
+        var job = job
+        if job.runs.count >= 20 { job.horizon = job.horizon.map { [job] in max($0, job.runs[19].time) } }
+        if !run.isMakeUp { job.inherited = nil }
+        job.runs.insert(run, at: 0)
+        schedules[path] = job
         commit()
-        return reply("started", at: now, token: run.token)
+        return run.token
     }
 
     private mutating func finishRun(_ request: APIRequest) throws(ModelReply) {
@@ -113,8 +215,15 @@ extension ClusterModel {
         let runs: [JSON] = (job?.runs ?? []).prefix(runsMax).map { run in
             let open: JSON = ["result": run.token == locks.held[path]?.token ? "running" : "lost"]
             let start: JSON = ["token": run.token, "period_start_ms": run.periodStart, "started_ms": run.startedAt]
-            return start + ["process": run.process] + (run.ending ?? open)
+            return start + ["process": run.process, "occurrence": run.occurrence] + (run.ending ?? open)
         }
-        return ["path": path, "period": job?.period, "offset": job?.offset, "missed": JSON.any, "runs": runs]
+        var document: JSON = [
+            "path": path, "period": job?.line.period, "offset": job?.line.offset, "missed": JSON.any, "runs": runs,
+        ]
+        if let time = job?.conflictAt {
+            document = document + ["conflict": ["other": job?.previous?.text, "time_ms": time] as JSON]
+        }
+        guard let cron = job?.line.cron else { return document }
+        return document + ["cron": cron, "zone": "UTC", "late": job?.late, "state": JSON.any, "next": JSON.any]
     }
 }

@@ -54,7 +54,7 @@ struct CallLabels {
                 label.principal.bytes == command.principal || command.principal.isEmpty && command.featureLevel < 3
             else { return false }
             guard label.call.request.asksForSecret else {
-                return label.operation == command.operation.stamped(leaderTime: 0)
+                return label.operation.unstamped == command.operation.unstamped
             }
             return label.operation.issue?.rest == command.operation.issue?.rest
         }.map(\.call)

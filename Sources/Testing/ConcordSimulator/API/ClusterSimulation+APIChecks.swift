@@ -76,6 +76,8 @@ extension ClusterSimulation {
             if plan.kind == .mixed { logged.expiredLeases = committed.expired.map { Int($0.rawValue) } }
             if case .lock(.schedule(.start(let start))) = command.operation {
                 logged.leaderMilliseconds = Int(start.leaderTime)
+            } else if case .lock(.schedule(.startOccurrence(let start))) = command.operation {
+                logged.leaderMilliseconds = Int(start.leaderTime)
             }
             if let digest = command.operation.issue?.digest {
                 logged.issuedToken = issued.first { SHA256.digest(ArraySlice($0.utf8)) == digest }

@@ -146,6 +146,8 @@ package enum Sometimes: String, CaseIterable, Sendable {
     case libraryOutcomeUnknown = "the library gave a write up without knowing its outcome"
     case libraryHolderOverlapped = "a holder began while one that had lost its lease still ran"
     case libraryItemRetaken = "an item of a work queue was handed out again"
+    case libraryRunRetried = "a scheduled run was started again after one without a success"
+    case libraryOccurrenceRan = "a program ran an occurrence of a calendar"
     case libraryWatchRestarted = "the library's watch started again from the whole state"
 
     case greedyWroteInBulk = "a greedy token's large write succeeded beside a bystander"

@@ -2,6 +2,9 @@ import ConcordBytes
 
 /// A member's clocks: a monotonic clock with its own origin and rate, and a wall clock that can be set.
 struct SimulatedClock {
+    /// Every wall clock begins on 14 November 2023 at 22:13:20 UTC.
+    static let wallStart: Int64 = 1_700_000_000_000
+
     /// The monotonic clock's reading at `since`, in microseconds.
     private var shown: UInt64
     private var since: UInt64 = 0
@@ -18,9 +21,9 @@ struct SimulatedClock {
         microseconds(now) / 1000
     }
 
-    /// Returns the wall time, which is used only for display. It is never before 1970.
+    /// Returns the wall time, which is never before 1970.
     func wallMilliseconds(_ now: UInt64) -> UInt64 {
-        UInt64(max(0, 1_700_000_000_000 + Int64(now / 1000) + wallOffset))
+        UInt64(max(0, SimulatedClock.wallStart + Int64(now / 1000) + wallOffset))
     }
 
     /// Returns the earliest virtual time at which the clock reads at least `deadline` milliseconds.

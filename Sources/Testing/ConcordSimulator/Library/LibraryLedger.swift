@@ -33,6 +33,8 @@ struct LibraryLedger {
     private var tokens: [String: FencingToken] = [:]
     private var messages: [UInt64: ConcordValue] = [:]
     private var views: [String: View] = [:]
+    /// For each lock and period, how often a job has begun, and whether its caller was told of a success.
+    private var runs: [String: (count: Int, hasSucceeded: Bool)] = [:]
 
     init(seed: UInt64, hasTrueClocks: Bool) {
         random = SeededRandom(seed: seed ^ 0x4C49_4252)
@@ -81,6 +83,21 @@ struct LibraryLedger {
     }
 
     mutating func leave(_ holder: Int) { holders[holder] = nil }
+
+    // MARK: A period has one run, or with retries one success
+
+    mutating func beginRun(_ name: String, retries: Bool) {
+        let before = runs[name] ?? (0, false)
+        expect(retries || before.count == 0, "\(name) has started twice")
+        if before.count > 0 { reached.insert(.libraryRunRetried) }
+        runs[name] = (before.count + 1, before.hasSucceeded)
+    }
+
+    /// A paused process may begin its job after a later run's success, so only successes exclude each other.
+    mutating func completeRun(_ name: String) {
+        expect(runs[name]?.hasSucceeded == false, "\(name) has succeeded twice")
+        runs[name]?.hasSucceeded = true
+    }
 
     // MARK: Streams deliver everything once, and in order
 

@@ -2,7 +2,8 @@ import ConcordBytes
 import ConcordClient
 import ConcordTestKit
 
-/// A user's program. Two of its tasks write, publish, take locks and work off a queue, and two follow all of that.
+/// A user's program. Two of its tasks write, publish, take locks, run scheduled jobs and work off a queue, and two follow
+/// all of that.
 struct LibraryProgram: Sendable {
     private let process: VirtualProcess
     private let clock: VirtualClock
@@ -64,7 +65,7 @@ struct LibraryProgram: Sendable {
 
     private func step() async throws {
         let (ttl, wait) = (Duration.seconds(1 + below(2)), Duration.seconds(10))
-        switch below(10) {
+        switch below(12) {
         case 0, 1:
             try await client.withLock("/lock", ttl: ttl, wait: wait) {
                 try await hold("/lock", $0.lease, percent: 100, token: $0.token)
@@ -89,7 +90,36 @@ struct LibraryProgram: Sendable {
             let queue = client.workQueue(at: "/queue")
             _ = try await queue.enqueue(ConcordValue(ledger.update { $0.newCounter() }))
             _ = try await queue.withItem(ttl: ttl, wait: .milliseconds(500)) { try await complete($0) }
+        case 7, 8: try await runJob(byCalendar: below(2) == 0, retries: below(2) == 0, ttl: ttl)
         default: try await write()
+        }
+    }
+
+    private func runJob(byCalendar: Bool, retries: Bool, ttl: Duration) async throws {
+        struct JobFailure: Error {}
+        let path = (byCalendar ? "/calendar" : "/periods") + (retries ? "/retried" : "/once")
+        func job(_ run: ConcordRun) async throws -> String {
+            let name = "\(path) for \(run.occurrence ?? "\(run.period.start.timeIntervalSince1970)")"
+            ledger.update { ledger in
+                ledger.beginRun(name, retries: retries)
+                if byCalendar { ledger.reached.insert(.libraryOccurrenceRan) }
+            }
+            try await hold(path, run.lock.lease, percent: 100, token: run.lock.token)
+            guard below(3) > 0 else { throw JobFailure() }
+            return name
+        }
+        do {
+            let name =
+                byCalendar
+                ? try await client.withLock(
+                    path, on: RunCalendar(cron: "* * * * *"), retries: retries, ttl: ttl, wait: ttl, job)
+                : try await client.withLock(path, oncePer: .every(.seconds(2)), retries: retries, ttl: ttl, wait: ttl, job)
+            if let name { ledger.update { $0.completeRun(name) } }
+        } catch is JobFailure {
+            return
+        } catch let error as ConcordError where error.code == .conflict && error.detail.contains("clock") {
+            // A wall clock that has jumped stays wrong, even in a healthy cluster.
+            return
         }
     }
 

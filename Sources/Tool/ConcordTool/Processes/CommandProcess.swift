@@ -55,6 +55,8 @@ final class CommandProcess: Sendable {
         var isOverdue = false
         /// Whether a signal has asked this process to stop. SIGHUP to a running child usually means "reload" instead.
         var isStopRequested = false
+        /// The first such signal that came while the child was running.
+        var stopSignal: Int32?
         var onSignal: @Sendable (Int32) -> Bool = { _ in false }
     }
 
@@ -93,6 +95,9 @@ final class CommandProcess: Sendable {
     /// Whether the child was still running at its time limit.
     var isOverdue: Bool { state.withLock { $0.isOverdue } }
 
+    /// The signal that has asked the child to stop, if any.
+    var stopSignal: Int32? { state.withLock { $0.stopSignal } }
+
     var hasStarted: Bool { state.withLock { $0.isRunning || $0.ending != nil } }
 
     /// Starts the child, unless a termination signal has already arrived.
@@ -127,6 +132,18 @@ final class CommandProcess: Sendable {
         state.withLock { state in
             guard !state.isRunning, !state.isStopRequested, !state.isOverdue else { return false }
             if case .exited = state.ending, !state.isTerminated { return false }
+            state = State(onSignal: state.onSignal)
+            concord_command_reset()
+            return true
+        }
+    }
+
+    /// Forgets the child however it has ended, for the next run of a schedule.
+    /// - Returns: false if a signal has asked this process to stop, or the user has interrupted the child.
+    func prepareNext() -> Bool {
+        state.withLock { state in
+            guard !state.isRunning, !state.isStopRequested else { return false }
+            if case .killed(SIGINT) = state.ending, concord_command_had_terminal() != 0 { return false }
             state = State(onSignal: state.onSignal)
             concord_command_reset()
             return true
@@ -209,6 +226,7 @@ final class CommandProcess: Sendable {
         let (isRunning, onSignal) = state.withLock { state in
             if isEnd, !state.isRunning, state.ending == nil, state.interruption == nil { state.interruption = signal }
             if isEnd, signal != SIGHUP || !state.isRunning { state.isStopRequested = true }
+            if isEnd, signal != SIGHUP, state.isRunning { state.stopSignal = state.stopSignal ?? signal }
             return (state.isRunning, state.onSignal)
         }
         if isEnd, onSignal(signal) { return }

@@ -5,10 +5,10 @@ import ConcordCommandLine
 import Foundation
 
 /// What a child command holds while it runs.
-enum CommandClaim: Equatable {
+enum CommandClaim {
     case lock
-    /// A lock that is taken only if its period is due.
-    case run(RunPeriod)
+    /// A lock that is taken only if a run is due.
+    case run(JobRequest)
     /// A lock with a published value. After a loss, the command is started again once the lock is regained.
     case leadership(candidate: String)
     case permit(limit: Int)
@@ -76,7 +76,7 @@ extension Tool {
         var deadline = wait.map { clock.now + $0 }
         let notice = Task { [wait] in
             // Cron would mail the notice from every machine that stands by.
-            if case .run = claim, !console.errorIsTerminal { return }
+            if case .run = claim, !console.errorIsTerminal || parsed[ToolDeclaration.cron] != nil { return }
             guard wait != .zero, (try? await Task.sleep(for: .seconds(1))) != nil else { return }
             await announceWait(for: claim, path)
         }
@@ -122,15 +122,17 @@ extension Tool {
         func entering(_ lock: ConcordLock) -> LockEnvironment {
             var locks = locks
             locks.enter(FencingTokenText(token: UInt64(lock.token.rawValue), lock: path))
+            addPresentTime(to: &locks)
             return locks
         }
         var value: ConcordValue?
         switch claim {
         case .lock: break
-        case .run(let period):
-            return try await runOnce(per: period, path, wait: wait, process) { run in
+        case .run(let job):
+            return try await runScheduled(job, path, process) { run in
                 var locks = entering(run.lock)
                 locks.period = run.period.start.ISO8601Format()
+                locks.occurrence = run.occurrence
                 return try await body(run.lock.lease, locks)
             }
         case .leadership(let candidate): value = ConcordValue(candidate)
@@ -155,7 +157,7 @@ extension Tool {
     /// With `--hold`, not even a crash of this machine may free the lock early. The lease is a little longer,
     /// so that it still covers the hold when a free lock is granted, and needs no renewal.
     private var leaseTTL: Duration {
-        let ttl = parsed[ToolDeclaration.ttl]
+        let ttl = commandTTL
         guard let hold = parsed[ToolDeclaration.hold], hold > ttl else { return ttl }
         return min(hold + .milliseconds(ToolLimits.holdSlackMilliseconds), ToolDeclaration.leaseTTLs.upperBound)
     }
@@ -175,7 +177,7 @@ extension Tool {
     private func supervise(
         _ words: [String], _ process: CommandProcess, _ lease: ConcordLease, _ locks: LockEnvironment
     ) async throws(ConcordError) -> CommandProcess.Ending {
-        let ttl = parsed[ToolDeclaration.ttl]
+        let ttl = commandTTL
         if let hold = parsed[ToolDeclaration.hold] { try await lease.keep(for: hold, pace: ttl) }
         // The child is told of the members that are known by now.
         await otherMembers?.refreshBriefly()

@@ -8,12 +8,12 @@ extension ToolDeclaration {
     static let lockWait = OptionalFlag(
         "wait", short: "w", .duration(),
         help: "How long to wait for the lock, and for a cluster that is down; 0s tries once. Waits indefinitely for "
-            + "the lock by default.")
+            + "the lock by default, and with --cron for 10m for the cluster.")
     static let leaseTTLs = Duration.seconds(1)...(.seconds(86_400))
     static let ttl = Flag(
         "ttl", .duration(in: leaseTTLs), default: "10s",
         help: "The lease's time to live. It limits how long the command survives a cluster outage, and how long the "
-            + "lock stays held if this machine crashes. Use minutes for long jobs.")
+            + "lock stays held if this machine crashes. Use minutes for long jobs. With --cron, the default is 2m.")
     static let hold = OptionalFlag(
         "hold", .duration(in: leaseTTLs),
         help: "Keep the lock until this long after its grant, even if the command exits sooner.")
@@ -24,7 +24,7 @@ extension ToolDeclaration {
     static let skipCode = Flag(
         "skip-code", .integer(in: 0...255, "CODE"), default: "124",
         help: "The exit code if the command does not run because others were in the way for all of --wait, or "
-            + "because the period of --once-per has had its run.")
+            + "because no run of --cron or --once-per is due.")
 
     static let lock = CommandDeclaration(
         "lock", summary: "Runs a command while holding a lock.",
@@ -43,17 +43,23 @@ extension ToolDeclaration {
             cluster's id in CONCORD_LOCK_CLUSTER. 'concord put' and 'concord rm' send them automatically. \
             'concord locks' shows who holds a lock, and takes it away.
 
-            With --once-per, the command starts at most once in each period, on whichever machine asks first, and \
-            receives the period's beginning in CONCORD_PERIOD. The others exit with 124, silently unless standard \
-            error is a terminal. No wait outlasts the period. 'concord schedules' shows the latest runs.
+            With --cron, the command starts at most once for each time of the schedule, on whichever machine asks \
+            first, and receives that time in CONCORD_OCCURRENCE and, in UTC, in CONCORD_PERIOD. A call that is slightly \
+            early waits. The others exit with 124, silently unless standard error is a terminal. --once-per does the \
+            same for periods of a fixed length. 'concord schedules' shows the next times and the latest runs.
 
             To reboot machines ten minutes apart: concord lock --hold 10m /reboots -- systemctl reboot
             """,
-        arguments: [lockPath, command], flags: [lockWait, ttl, oncePer, periodOffset, retry, hold, maxTime, skipCode],
+        arguments: [lockPath, command], flags: [
+            lockWait, ttl, cron, cronZone, late, repeats, oncePer, periodOffset, retry, namedTime, unscheduled, hold,
+            maxTime, skipCode,
+        ],
         examples: [
             .init("lock /deploy -- ./deploy.sh", "One deployment at a time"),
-            .init("lock --once-per 1d --skip-code 0 /report -- ./report.sh", "From cron on many hosts: one run a day"),
-            .init("lock --once-per month --retry /bills -- ./bills.sh", "Another host takes over if the run fails"),
+            .init("lock --cron '0 7 * * *' --skip-code 0 /report -- ./report.sh", "From cron on many hosts"),
+            .init("lock --cron @daily --zone Asia/Tokyo --repeat /logs -- ./trim.sh", "In a container, without cron"),
+            .init("lock --cron @monthly --retry /bills -- ./bills.sh", "Another host takes over if the run fails"),
+            .init("lock --once-per 30s /poll -- ./poll.sh", "At most one start in each half minute"),
             .init("lock -w 0s --skip-code 0 --max-time 1h /sync -- ./sync.sh", "Skip quietly, and never hang"),
             .init("lock --ttl 5m /backup -- ./backup.sh", "A long job that survives minutes without the cluster"),
         ])

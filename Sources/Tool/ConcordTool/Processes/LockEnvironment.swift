@@ -10,11 +10,13 @@ struct LockEnvironment {
     static let tokenName = "CONCORD_FENCING_TOKEN"
     static let clusterName = "CONCORD_LOCK_CLUSTER"
     static let periodName = "CONCORD_PERIOD"
+    static let occurrenceName = "CONCORD_OCCURRENCE"
 
     private(set) var tokens: [FencingTokenText]
     var cluster: String?
-    /// When the period of `--once-per` begins.
+    /// When the period of `--once-per` begins, or the occurrence of `--cron` is due.
     var period: String?
+    var occurrence: String?
 
     /// Reads the inherited locks. They are ignored if the command line targets a different cluster.
     init(_ environment: [String: String], for parsed: ParsedArguments) throws(ConcordError) {
@@ -64,6 +66,7 @@ struct LockEnvironment {
             (LockEnvironment.tokenName, tokens.map { "\($0.token)" }.joined(separator: " ")),
             (LockEnvironment.clusterName, cluster ?? ""),
         ] + (period.map { [(LockEnvironment.periodName, $0)] } ?? [])
+            + (occurrence.map { [(LockEnvironment.occurrenceName, $0)] } ?? [])
     }
 }
 

@@ -1,0 +1,185 @@
+import ConcordModel
+
+// Runs for the occurrences of a calendar, and for named times. Every occurrence comes from the command, so no member
+// consults its zone database here. See docs/internals/decisions/0070.
+
+/// An occurrence of an excerpt, which has the following one too.
+private struct ExcerptEntry {
+    let excerpt: CalendarExcerpt
+    let index: Int
+
+    init?(_ excerpt: CalendarExcerpt, _ index: Int?) {
+        guard let index, (0..<max(0, excerpt.occurrences.count - 1)).contains(index) else { return nil }
+        self.excerpt = excerpt
+        self.index = index
+    }
+
+    var occurrence: DueTime { excerpt.occurrences[index] }
+    var next: DueTime { excerpt.occurrences[index + 1] }
+    var previous: Int64? { index == 0 ? nil : excerpt.occurrences[index - 1].time }
+
+    func isNew(in record: ScheduleRecord) -> Bool { record.isNew(occurrence, previous: previous) }
+
+    /// Whether the latest run was for this occurrence, and has not succeeded.
+    func mayRetry(in record: ScheduleRecord) -> Bool {
+        guard record.succeeded != record.reached, !isNew(in: record) else { return false }
+        return occurrence.name == record.ledger?.reachedName || occurrence.time == record.reached
+            || record.ledger?.inherited != nil && record.isNew(next, previous: occurrence.time)
+    }
+
+    /// Counts the occurrences before this one that have had no success.
+    func missedCount(in record: ScheduleRecord) -> UInt64 {
+        guard isNew(in: record) else { return record.missedBefore }
+        var count = record.missedBefore + (record.hasFailed ? 1 : 0)
+        if index > 0, let backlog = excerpt.backlog, backlog.since == record.watchedSince { count += backlog.count }
+        for (previous, passed) in zip(excerpt.occurrences, excerpt.occurrences[..<index].dropFirst())
+        where passed.time > record.watchedSince && record.isNew(passed, previous: previous.time) {
+            count += 1
+        }
+        return count
+    }
+
+    func answer(_ status: OperationResult.Status, at now: Int64, until end: Int64? = nil) -> RunAnswer {
+        var answer = RunAnswer(status, at: now)
+        answer.period = occurrence.time..<next.time
+        answer.name = occurrence.name
+        answer.wait = end.map { $0 - now }
+        return answer
+    }
+}
+
+extension StateMachine {
+    mutating func start(_ request: OccurrenceStart, _ change: ChangeContext) throws(RefusalError) -> RunAnswer {
+        let old = try schedule(of: request.lock, askedBy: request.lease, change)
+        if let run = run(in: old, of: request.lease) { return started(run, request) }
+        let (now, tolerance) = (request.leaderTime, ScheduleLimits.calendarToleranceMilliseconds)
+        try checkClocks(leader: now, caller: request.callerTime, tolerance: tolerance, reached: old?.reached)
+        guard let named = request.named else {
+            guard let calendar = request.timetable.calendar else { throw RefusalError(.invalidRequest) }
+            try checkClocks(leader: now, caller: request.excerpt.time, tolerance: tolerance, reached: nil)
+            return try startLatest(request, of: calendar, replacing: old, change)
+        }
+        guard let old, old.timetable.hasTimes(of: request.timetable) else {
+            throw RefusalError(NamedRunRule.otherTimetable)
+        }
+        var record = old
+        record.ledger = old.openedLedger
+        var run = newRun(under: request.lock, request.lease, for: 0, at: now, change)
+        if case .periods(let schedule) = request.timetable {
+            try record.admit(&run, for: schedule.period(containing: named), of: schedule, retries: request.retries)
+        } else {
+            let index = request.excerpt.occurrences.firstIndex { $0.name == named }
+            guard let entry = ExcerptEntry(request.excerpt, index) else { throw RefusalError(.invalidRequest) }
+            try record.admit(&run, at: entry, retries: request.retries)
+        }
+        var answer = started(run, request)
+        guard isFree(request.lock, for: request.lease) else {
+            answer.status = .runBlocked
+            answer.token = nil
+            answer.wait = ScheduleLimits.namedWaitMilliseconds
+            return answer
+        }
+        try begin(run, in: record, replacing: old, request.lease, change)
+        return answer
+    }
+
+    private mutating func startLatest(
+        _ request: OccurrenceStart, of calendar: JobCalendar, replacing old: ScheduleRecord?, _ change: ChangeContext
+    ) throws(RefusalError) -> RunAnswer {
+        let now = request.leaderTime
+        guard let coming = ExcerptEntry(request.excerpt, request.excerpt.occurrences.firstIndex { $0.time > now }) else {
+            throw RefusalError(.invalidRequest)
+        }
+        var record = old ?? ScheduleRecord(lock: request.lock, timetable: request.timetable, began: -1)
+        let isConflict = record.change(to: request.timetable, at: now, keepsLedger: true)
+        var (answer, due) = record.decide(request, of: calendar, before: coming)
+        // A calendar that took effect under clocks that were far ahead would not be watched until then.
+        let isAhead = record.watchedSince > now + ScheduleLimits.calendarToleranceMilliseconds
+        if old?.timetable.hasTimes(of: request.timetable) != true || isAhead {
+            record.watch(since: due.map { $0.occurrence.time - 1 } ?? now)
+        }
+        if let due, isFree(request.lock, for: request.lease) {
+            var run = newRun(under: request.lock, request.lease, for: due.occurrence.time, at: now, change)
+            run.name = due.occurrence.name
+            record.advance(to: run, missed: due.missedCount(in: record))
+            try begin(run, in: record, replacing: old, request.lease, change)
+            answer = started(run, request)
+        } else if record != old {
+            try checkCapacity(for: record, replacing: old, change)
+            storeAndCharge(record, change)
+        }
+        answer.isConflict = isConflict
+        return answer
+    }
+
+    private func started(_ run: ScheduledRun, _ request: OccurrenceStart) -> RunAnswer {
+        var answer = RunAnswer(.runStarted, at: run.startedAt)
+        answer.token = Int64(clamping: run.token.rawValue)
+        answer.name = run.name
+        if case .periods(let schedule) = request.timetable {
+            answer.period = schedule.period(containing: run.periodStart)
+        } else {
+            let next = request.excerpt.occurrences.first { $0.time > run.periodStart && $0.name > run.name ?? -1 }
+            answer.period = run.periodStart..<(next?.time ?? run.periodStart)
+        }
+        return answer
+    }
+}
+
+extension ScheduleRecord {
+    /// Returns the occurrence that should start, if any, and the answer for the case that it does not.
+    fileprivate func decide(_ request: OccurrenceStart, of calendar: JobCalendar, before coming: ExcerptEntry)
+        -> (answer: RunAnswer, due: ExcerptEntry?)
+    {
+        let (now, next) = (request.leaderTime, coming.occurrence.time)
+        let margin = min((next - (coming.previous ?? 0)) / 10, ScheduleLimits.earlyMillisecondsMax)
+        let early = coming.answer(.runEarly, at: now, until: next)
+        guard now + margin < next else { return (early, nil) }
+        let latest = ExcerptEntry(request.excerpt, coming.index - 1)
+        var skip = (latest ?? coming).answer(.runSkipped, at: now, until: next)
+        if let latest, latest.occurrence.time > request.after ?? -1 {
+            if request.retries, latest.mayRetry(in: self) {
+                return (latest.answer(.runBlocked, at: now, until: next), latest)
+            }
+            if latest.isNew(in: self) {
+                let limit = latest.occurrence.time + calendar.startLimit
+                if now <= limit { return (latest.answer(.runBlocked, at: now, until: min(limit, next)), latest) }
+                skip.isTooLate = true
+            }
+        }
+        // A machine whose clock is further ahead has called for the coming occurrence all the same.
+        return ((request.callerTime ?? now) + margin < next ? skip : early, nil)
+    }
+
+    /// Completes a run for a named occurrence, and moves the record on if that is the latest.
+    fileprivate mutating func admit(_ run: inout ScheduledRun, at entry: ExcerptEntry, retries: Bool)
+        throws(RefusalError)
+    {
+        let occurrence = entry.occurrence
+        guard occurrence.time <= run.startedAt else { throw RefusalError(NamedRunRule.inFuture) }
+        run.periodStart = occurrence.time
+        run.name = occurrence.name
+        if entry.isNew(in: self) && occurrence.time > watchedSince || retries && entry.mayRetry(in: self) {
+            run.kind = .named
+            return advance(to: run, missed: entry.missedCount(in: self))
+        }
+        run.kind = .makeUp
+        try checkMakeUp(at: occurrence.time, retries: retries) {
+            $0.name == occurrence.name || $0.periodStart == occurrence.time
+        }
+    }
+
+    fileprivate mutating func admit(
+        _ run: inout ScheduledRun, for period: Range<Int64>, of schedule: Schedule, retries: Bool
+    ) throws(RefusalError) {
+        guard period.lowerBound <= run.startedAt else { throw RefusalError(NamedRunRule.inFuture) }
+        run.periodStart = period.lowerBound
+        if isDue(period, retries: retries) {
+            run.kind = .named
+            return advance(to: run, missed: missedCount(of: schedule, at: period.lowerBound))
+        }
+        guard !period.contains(reached) else { throw RefusalError(NamedRunRule.hasRun) }
+        run.kind = .makeUp
+        try checkMakeUp(at: period.lowerBound, retries: retries) { period.contains($0.time) }
+    }
+}

@@ -1,0 +1,72 @@
+import ConcordAPI
+import ConcordCalendar
+import ConcordGateway
+import ConcordModel
+import ConcordReplica
+import ConcordState
+
+// The member that receives a request evaluates its calendar, so that neither clients nor `apply` need time zones.
+
+extension OccurrenceStart {
+    init(_ lock: Key, byCalendar document: RunStartRequest, _ localMember: LocalMember) throws(Problem) {
+        guard document.period == nil, document.offset == nil else {
+            throw Problem(.invalidRequest, "send either cron, or period with its offset")
+        }
+        let late = document.late.map { ScheduleText.milliseconds($0) ?? 0 }
+        guard late.map(ScheduleLimits.lateMilliseconds.contains) != false else {
+            throw Problem(.invalidRequest, ScheduleText.lateRule)
+        }
+        guard (0...ScheduleLimits.timeMax).contains(document.afterMilliseconds ?? 0),
+            document.afterMilliseconds == nil || document.named == nil
+        else { throw Problem(.invalidRequest, "after_ms is in milliseconds since 1970, and does not go with for") }
+        let schedule: CronSchedule
+        var occurrence: Occurrence?
+        do throws(CalendarError) {
+            schedule = try localMember.zones.schedule(
+                of: JobCalendar(cron: document.cron ?? "", zone: document.zone ?? "UTC"))
+            if let text = document.named { occurrence = try schedule.occurrence(named: text) }
+        } catch {
+            throw Problem(.invalidRequest, error.message)
+        }
+        let calendar = JobCalendar(cron: schedule.expression.text, zone: schedule.zone.name, late: late)
+        self.init(
+            lock: lock, lease: try LeaseID(document.lease), timetable: .calendar(calendar),
+            retries: document.retry ?? false, callerTime: document.timeMilliseconds)
+        named = occurrence?.name.rawValue
+        after = document.afterMilliseconds
+        let time = callerTime ?? localMember.wallTime
+        guard let excerpt = occurrence.map(schedule.excerpt(of:)) ?? schedule.excerpt(around: time) else {
+            throw Problem(.invalidRequest, "the calendar has no more occurrences; check the clocks")
+        }
+        self.excerpt = excerpt
+    }
+
+    /// Asks for the period that contains a named time.
+    init(_ start: RunStart, for text: String) throws(Problem) {
+        self.init(
+            lock: start.lock, lease: start.lease, timetable: .periods(start.schedule), retries: start.retries,
+            callerTime: start.callerTime)
+        do throws(CalendarError) {
+            named = try ZoneRules.utc.time(text)
+        } catch {
+            throw Problem(.invalidRequest, error.message)
+        }
+        guard (0...ScheduleLimits.timeMax).contains(named ?? 0) else {
+            throw Problem(.invalidRequest, "for must be a time after 1970")
+        }
+    }
+}
+
+extension HTTPFrontEnd {
+    /// Tells `apply` how many occurrences have passed since the job's latest run, which takes this member's state.
+    @inline(never) func addingBacklog(to body: ReplicaRequest.Body) -> ReplicaRequest.Body {
+        guard case .write(.lock(.schedule(.startOccurrence(var start))), let retry, let tokens) = body,
+            let calendar = start.timetable.calendar, let first = start.excerpt.occurrences.first,
+            let record = gateway.currentReplica()?.state.schedule(of: start.lock),
+            record.timetable.hasTimes(of: start.timetable),
+            let schedule = try? gateway.environment.zones.schedule(of: calendar)
+        else { return body }
+        start.excerpt.backlog = schedule.backlog(of: record, through: first.time)
+        return .write(.lock(.schedule(.startOccurrence(start))), retry, tokens: tokens)
+    }
+}

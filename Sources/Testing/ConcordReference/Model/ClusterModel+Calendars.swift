@@ -1,0 +1,108 @@
+// Jobs that run by a calendar. The model knows UTC, and expressions in which only the minute is not `*`.
+
+struct ModelCalendar {
+    /// Midnight before the members' clocks begin, on 14 November 2023.
+    private static let midnight = 1_699_920_000_000
+
+    let cron: String
+
+    /// Reads a time of that day, such as `2023-11-14T22:13:20Z`.
+    static func time(_ text: JSON?) -> Int? {
+        guard let clock = text?.string?.dropFirst(11).prefix(while: { $0 != "Z" }) else { return nil }
+        let numbers = clock.split(separator: ":").map { Int($0) ?? 0 }
+        return midnight + zip(numbers, [3_600_000, 60_000, 1000]).reduce(0) { $0 + $1.0 * $1.1 }
+    }
+
+    static func name(_ time: Int) -> String {
+        func digits(_ number: Int) -> String { (number < 10 ? "0" : "") + "\(number)" }
+        // The clocks jump by hours, and so stay within the month.
+        let minutes = (time - midnight) / 60_000 + 14 * 1440
+        return "2023-11-\(digits(minutes / 1440))T\(digits(minutes / 60 % 24)):\(digits(minutes % 60))"
+    }
+
+    private func matches(_ time: Int) -> Bool {
+        let (field, minute) = (cron.prefix { $0 != " " }, time / 60_000 % 60)
+        return field.hasPrefix("*") ? minute % (Int(field.dropFirst(2)) ?? 1) == 0 : Int(field) == minute
+    }
+
+    func latest(atOrBefore time: Int) -> Int {
+        sequence(first: time / 60_000 * 60_000) { $0 - 60_000 }.first(where: matches) ?? 0
+    }
+
+    func next(after time: Int) -> Int {
+        sequence(first: time / 60_000 * 60_000 + 60_000) { $0 + 60_000 }.first(where: matches) ?? 0
+    }
+}
+
+extension ScheduledJob {
+    fileprivate func isNew(_ time: Int, in calendar: ModelCalendar) -> Bool {
+        time > reached && !(inherited.map { $0.contains(time) && time == calendar.next(after: $0.lowerBound - 1) } ?? false)
+    }
+
+    fileprivate func mayRetry(_ time: Int, in calendar: ModelCalendar) -> Bool {
+        guard latestRun?.hasSucceeded == false, !isNew(time, in: calendar) else { return false }
+        return time == reached || inherited != nil && isNew(calendar.next(after: time), in: calendar)
+    }
+}
+
+extension ClusterModel {
+    mutating func startOccurrence(_ request: APIRequest) throws(ModelReply) -> ModelReply {
+        let (path, body) = (request.path, request.body)
+        let line = ScheduledJob.Line(cron: body["cron"]?.string)
+        let calendar = ModelCalendar(cron: line.cron ?? "")
+        func reply(_ outcome: String, at now: Int, _ time: Int, _ more: JSON) -> ModelReply {
+            let times: JSON = ["time_ms": now, "period_start_ms": time, "period_end_ms": calendar.next(after: time)]
+            let names: JSON = ["path": path, "outcome": outcome, "occurrence": ModelCalendar.name(time), "zone": "UTC"]
+            return ModelReply(outcome == "started" ? 201 : 200, times + names + more)
+        }
+        if let run = currentRun(path), locks.held[path]?.holder.lease == request.claimingLease {
+            // That run may be of another schedule, which this request knows nothing about.
+            let times: JSON = ["time_ms": run.startedAt, "period_start_ms": run.periodStart, "period_end_ms": JSON.any]
+            let names: JSON = ["path": path, "outcome": "started", "occurrence": run.occurrence, "zone": "UTC"]
+            return ModelReply(201, times + names + ["token": run.token])
+        }
+        let now = try leaderTime(for: request, tolerance: 300_000)
+        let retries = body["retry"]?.isTrue == true
+        var job = schedules[path] ?? ScheduledJob(line: line)
+        if let time = ModelCalendar.time(body["for"]) {
+            let isLatest = job.isNew(time, in: calendar) && time > job.since || retries && job.mayRetry(time, in: calendar)
+            guard schedules[path]?.line == line, time <= now,
+                isLatest || job.allowsMakeUp(in: time..<time + 1, retries: retries)
+            else { throw .problem("conflict") }
+            guard isFree(for: request) else { return reply("blocked", at: now, time, ["wait_ms": 86_400_000]) }
+            let token = try begin(job, for: request, at: now, periodStart: time) {
+                $0.occurrence = ModelCalendar.name(time)
+                $0.isMakeUp = !isLatest
+            }
+            return reply("started", at: now, time, ["token": token])
+        }
+        let conflict: JSON = ["conflict": job.change(to: line, at: now) ? true : nil]
+        job.late = body["late"]?.string
+        let (time, next) = (calendar.latest(atOrBefore: now), calendar.next(after: now))
+        let margin = min((next - time) / 10, 45_000)
+        let limit = time + (job.late?.milliseconds ?? 3_600_000)
+        let isOpen = next - now > margin && time > body["after_ms"]?.number ?? -1
+        let isRetry = isOpen && retries && job.mayRetry(time, in: calendar)
+        let isNew = isOpen && job.isNew(time, in: calendar)
+        let isDue = isRetry || isNew && now <= limit
+        let isWatchedAnew = schedules[path]?.line != line || job.since > now + 300_000
+        if isWatchedAnew {
+            job.since = isDue ? time - 1 : now
+            job.horizon = max(job.since, job.reached, (job.inherited?.upperBound ?? 0) - 1)
+        }
+        if isDue, isFree(for: request) {
+            let token = try begin(job, for: request, at: now, periodStart: time) { $0.occurrence = ModelCalendar.name(time) }
+            return reply("started", at: now, time, conflict + ["token": token])
+        }
+        if isWatchedAnew || job.late != schedules[path]?.late {
+            if schedules[path] == nil { try checkRoom(forNodes: 1) }
+            schedules[path] = job
+            commit()
+        }
+        if isDue { return reply("blocked", at: now, time, conflict + ["wait_ms": (isRetry ? next : min(limit, next)) - now]) }
+        guard next - max(now, body["time_ms"]?.number ?? now) > margin else {
+            return reply("early", at: now, next, conflict + ["wait_ms": next - now])
+        }
+        return reply("skipped", at: now, time, conflict + ["wait_ms": next - now, "reason": isNew ? "too_late" : "done"])
+    }
+}

@@ -187,7 +187,7 @@ let package = Package(
             "ConcordGateway",
             [
                 "ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordState", "ConcordRaft", "ConcordModel",
-                "ConcordBytes",
+                "ConcordBytes", "ConcordCalendar",
             ]),
         module("ConcordHTTP", ["ConcordBytes"]),
         module("ConcordHTTP2", ["CConcordHTTP2", "ConcordBytes"]),
@@ -225,7 +225,7 @@ let package = Package(
             "ConcordEndpoints",
             [
                 "ConcordGateway", "ConcordAPI", "ConcordHTTP", "ConcordBackup", "ConcordReplica", "ConcordState",
-                "ConcordModel", "ConcordBytes", "ConcordConsole",
+                "ConcordModel", "ConcordBytes", "ConcordConsole", "ConcordCalendar",
             ]),
         module(
             "ConcordDrivers",
@@ -246,6 +246,7 @@ let package = Package(
                 "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes",
                 "ConcordCommandLine", "ConcordDNS", "ConcordZooKeeper", "ConcordGateway", "ConcordProbe",
                 "CConcordOpenAPI", "ConcordEtcd", "ConcordConsul", "ConcordAgent", "ConcordFrontEnds",
+                "ConcordCalendar",
             ]),
         module(
             "ConcordClient",
@@ -260,6 +261,7 @@ let package = Package(
             [
                 "ConcordClient", "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordStorage",
                 "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes", "CConcordTasks", "ConcordGateway",
+                "ConcordCalendar",
             ]),
         // It does not use this dependency, but would otherwise be built first and delay the longest chain of modules.
         module("ConcordCommandLine", ["ConcordBytes"]),

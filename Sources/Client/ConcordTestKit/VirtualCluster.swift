@@ -88,7 +88,8 @@ public final class VirtualCluster: Sendable {
     /// No virtual time passes, so no lease expires. A client that waits for an occurrence notices within a second.
     /// - Parameter date: from 1970 to the year 9999.
     public func setDate(_ date: Date) {
-        precondition((0...TestKitLimits.dateSecondsMax).contains(date.timeIntervalSince1970), "the date is out of range")
+        precondition(
+            (0...TestKitLimits.dateSecondsMax).contains(date.timeIntervalSince1970), "the date is out of range")
         let milliseconds = Int64((date.timeIntervalSince1970 * 1000).rounded())
         note("sets the date to \(date.ISO8601Format())")
         engine.world.withLock { $0.timeline.wallStart = milliseconds - Int64($0.timeline.milliseconds) }

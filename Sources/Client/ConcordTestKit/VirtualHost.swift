@@ -58,7 +58,8 @@ public final class VirtualMember: VirtualHost, @unchecked Sendable {
             guard let server = world.members[number].server else { return "" }
             var page = MetricsText()
             page.addSchedules(
-                server.replica.state, wallMilliseconds: server.wallMilliseconds, zones: server.gateway.environment.zones)
+                server.replica.state, wallMilliseconds: server.wallMilliseconds, zones: server.gateway.environment.zones
+            )
             return page.text
         }
     }
@@ -67,8 +68,10 @@ public final class VirtualMember: VirtualHost, @unchecked Sendable {
     package func findings() -> [String] {
         engine.world.withLock { world in
             guard let server = world.members[number].server else { return [] }
-            return Diagnosis(server.replica, server.gateway, wallMilliseconds: server.wallMilliseconds, namesTokens: true)
-                .findings.map(\.id)
+            return Diagnosis(
+                server.replica, server.gateway, wallMilliseconds: server.wallMilliseconds, namesTokens: true
+            )
+            .findings.map(\.id)
         }
     }
 

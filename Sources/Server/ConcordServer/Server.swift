@@ -198,7 +198,8 @@ package enum Server {
         start.jobThreshold = ReplicaLimits.jobThreshold
         return Member(
             Replica(start),
-            environment: .init(nanoseconds: SystemClock.monotonicNanoseconds, randomBytes: SystemRandom.bytes,
+            environment: .init(
+                nanoseconds: SystemClock.monotonicNanoseconds, randomBytes: SystemRandom.bytes,
                 zones: ZoneDatabase(ZoneCache().zone)),
             requiresTokens: configuration.requiresTokens, now: start.now)
     }

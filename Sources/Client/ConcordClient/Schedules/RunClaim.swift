@@ -71,7 +71,9 @@ struct RunClaim {
         if start.outcome == .blocked {
             // From then on, the callers of the next period take over.
             var left = Double(start.periodEndMilliseconds) - Double(start.timeMilliseconds)
-            if case .periods(let schedule) = timetable { left -= Double(schedule.early(atLevel: ModelLimits.featureLevel)) }
+            if case .periods(let schedule) = timetable {
+                left -= Double(schedule.early(atLevel: ModelLimits.featureLevel))
+            }
             let end = now + .milliseconds(start.waitMilliseconds.map(Double.init) ?? left)
             lockDeadline = min(lockDeadline ?? end, end)
             deadline = lockDeadline
@@ -130,7 +132,8 @@ struct RunClaim {
                 return start
             } catch  where error.code == .invalidRequest && error.detail.contains("unknown member") {
                 throw ConcordError(
-                    .conflict, detail: "the cluster runs a build without this feature; retry once every member is upgraded",
+                    .conflict,
+                    detail: "the cluster runs a build without this feature; retry once every member is upgraded",
                     path: path)
             } catch {
                 if error.outcomeUnknown {

@@ -18,7 +18,9 @@ package struct VirtualClients {
     /// - Parameters:
     ///   - options: those of each process.
     ///   - wallStart: the processes' wall clocks at the time 0, in milliseconds.
-    package init(seed: UInt64, members: [String], options: [ConcordClient.Options], wallStart: Int64) throws(ConcordError) {
+    package init(seed: UInt64, members: [String], options: [ConcordClient.Options], wallStart: Int64)
+        throws(ConcordError)
+    {
         let engine = Engine(seed: seed, membersCount: 0)
         let host = engine.world.withLock { world in
             world.timeline.wallStart = wallStart

@@ -26,7 +26,9 @@ final class SystemZones: Sendable {
 private struct ZoneFolder: ZoneSource {
     private let root = ProcessInfo.processInfo.environment["TZDIR"] ?? "/usr/share/zoneinfo"
 
-    func names(in folder: String) -> [String]? { try? FileManager.default.contentsOfDirectory(atPath: "\(root)/\(folder)") }
+    func names(in folder: String) -> [String]? {
+        try? FileManager.default.contentsOfDirectory(atPath: "\(root)/\(folder)")
+    }
 
     func bytes(of file: String, limit: Int) -> [UInt8]? {
         FileManager.default.contents(atPath: "\(root)/\(file)").flatMap { $0.count <= limit ? [UInt8]($0) : nil }

@@ -101,7 +101,8 @@ package struct ScheduleRecord: Equatable, Sendable {
     package var openedLedger: ScheduleLedger {
         if let ledger { return ledger }
         guard let oldest = runs.last else { return ScheduleLedger(horizon: began) }
-        return ScheduleLedger(horizon: runs.count < ScheduleLimits.runsMax ? max(-1, oldest.periodStart - 1) : oldest.time)
+        return ScheduleLedger(
+            horizon: runs.count < ScheduleLimits.runsMax ? max(-1, oldest.periodStart - 1) : oldest.time)
     }
 
     /// Returns the timetable that competes with the present one, if it has lately done so.

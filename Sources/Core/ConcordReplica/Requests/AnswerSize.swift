@@ -26,7 +26,7 @@ extension QueryResult {
         case .capacity(.usage(_, let rows)): 4 * size(of: rows) { $0.name.utf8.count }
         case .capacity(.quotas(let uses)): 4 * size(of: uses) { $0.quota.prefix.stored.count }
         case .coordination(.schedule(let record)): 4 * size(of: record?.runs ?? []) { $0.process.count }
-        case .coordination(.schedules(let records)): 
+        case .coordination(.schedules(let records)):
             4 * size(of: records) { $0.lock.count + ($0.runs.first?.process.count ?? 0) + ($0.ledger == nil ? 0 : 256) }
         case .coordination(.guards(let views, _)): 4 * size(of: views) { $0.path.count + $0.lock.count }
         case .access(.tokens(let tokens, _)): 4 * size(of: tokens) { _ in 0 }

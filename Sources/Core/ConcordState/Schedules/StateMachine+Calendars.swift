@@ -87,7 +87,8 @@ extension StateMachine {
         _ request: OccurrenceStart, of calendar: JobCalendar, replacing old: ScheduleRecord?, _ change: ChangeContext
     ) throws(RefusalError) -> RunAnswer {
         let now = request.leaderTime
-        guard let coming = ExcerptEntry(request.excerpt, request.excerpt.occurrences.firstIndex { $0.time > now }) else {
+        guard let coming = ExcerptEntry(request.excerpt, request.excerpt.occurrences.firstIndex { $0.time > now })
+        else {
             throw RefusalError(.invalidRequest)
         }
         var record = old ?? ScheduleRecord(lock: request.lock, timetable: request.timetable, began: -1)

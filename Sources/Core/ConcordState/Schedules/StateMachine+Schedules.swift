@@ -78,7 +78,9 @@ extension StateMachine {
             var record = old
             answer.isConflict = record.change(to: .periods(schedule), at: now, keepsLedger: hasCalendars)
             // In a full state, the change goes unrecorded rather than failing a call that has nothing to do.
-            if !hasCalendars || (try? checkCapacity(for: record, replacing: old, change)) != nil { store(record, change) }
+            if !hasCalendars || (try? checkCapacity(for: record, replacing: old, change)) != nil {
+                store(record, change)
+            }
             return answer
         }
         guard isFree(request.lock, for: request.lease) else { return answer(.runBlocked, to: request) }

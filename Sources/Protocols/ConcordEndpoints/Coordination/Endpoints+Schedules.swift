@@ -100,7 +100,9 @@ extension ReplyWriter {
         document.occurrence = ReplyWriter.text(ofName: answer.name)
         document.zone = timetable.calendar?.zone
         document.waitMilliseconds = answer.wait
-        if document.outcome == .skipped, document.zone != nil { document.reason = answer.isTooLate ? "too_late" : "done" }
+        if document.outcome == .skipped, document.zone != nil {
+            document.reason = answer.isTooLate ? "too_late" : "done"
+        }
         document.conflict = answer.isConflict ? true : nil
         write(document.outcome == .started ? 201 : 200, document, into: &writer)
     }
@@ -159,7 +161,8 @@ extension Problem {
                 case .otherTimetable: "this lock has no records of that schedule, so that run may have started before"
                 case .inFuture: "that time has not come yet"
                 case .hasRun: "a run for that time has started before; only one without a success can be retried"
-                case .beforeRecords, nil: "the records do not reach back to that time, so its run may have started before"
+                case .beforeRecords, nil:
+                    "the records do not reach back to that time, so its run may have started before"
                 }
         default: detail = "a run of this schedule is going on; wait for its end, or evict its holder"
         }

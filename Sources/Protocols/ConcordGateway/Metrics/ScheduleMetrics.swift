@@ -12,7 +12,9 @@ extension MetricsText {
         let jobs = state.schedules(below: .root).map {
             ScheduleOutlook($0, wallMilliseconds: wallMilliseconds, zones: zones)
         }
-        func add(_ name: String, _ help: String, _ value: (ScheduleOutlook) -> (some Numeric & CustomStringConvertible)?) {
+        func add(
+            _ name: String, _ help: String, _ value: (ScheduleOutlook) -> (some Numeric & CustomStringConvertible)?
+        ) {
             begin(.gauge, name, help)
             for job in jobs {
                 if let value = value(job) { sample(value, [("lock", job.record.lock.text)]) }

@@ -36,7 +36,8 @@ struct ModelCalendar {
 
 extension ScheduledJob {
     fileprivate func isNew(_ time: Int, in calendar: ModelCalendar) -> Bool {
-        time > reached && !(inherited.map { $0.contains(time) && time == calendar.next(after: $0.lowerBound - 1) } ?? false)
+        time > reached
+            && !(inherited.map { $0.contains(time) && time == calendar.next(after: $0.lowerBound - 1) } ?? false)
     }
 
     fileprivate func mayRetry(_ time: Int, in calendar: ModelCalendar) -> Bool {
@@ -65,7 +66,8 @@ extension ClusterModel {
         let retries = body["retry"]?.isTrue == true
         var job = schedules[path] ?? ScheduledJob(line: line)
         if let time = ModelCalendar.time(body["for"]) {
-            let isLatest = job.isNew(time, in: calendar) && time > job.since || retries && job.mayRetry(time, in: calendar)
+            let isLatest =
+                job.isNew(time, in: calendar) && time > job.since || retries && job.mayRetry(time, in: calendar)
             guard schedules[path]?.line == line, time <= now,
                 isLatest || job.allowsMakeUp(in: time..<time + 1, retries: retries)
             else { throw .problem("conflict") }
@@ -91,7 +93,9 @@ extension ClusterModel {
             job.horizon = max(job.since, job.reached, (job.inherited?.upperBound ?? 0) - 1)
         }
         if isDue, isFree(for: request) {
-            let token = try begin(job, for: request, at: now, periodStart: time) { $0.occurrence = ModelCalendar.name(time) }
+            let token = try begin(job, for: request, at: now, periodStart: time) {
+                $0.occurrence = ModelCalendar.name(time)
+            }
             return reply("started", at: now, time, conflict + ["token": token])
         }
         if isWatchedAnew || job.late != schedules[path]?.late {
@@ -99,10 +103,13 @@ extension ClusterModel {
             schedules[path] = job
             commit()
         }
-        if isDue { return reply("blocked", at: now, time, conflict + ["wait_ms": (isRetry ? next : min(limit, next)) - now]) }
+        if isDue {
+            return reply("blocked", at: now, time, conflict + ["wait_ms": (isRetry ? next : min(limit, next)) - now])
+        }
         guard next - max(now, body["time_ms"]?.number ?? now) > margin else {
             return reply("early", at: now, next, conflict + ["wait_ms": next - now])
         }
-        return reply("skipped", at: now, time, conflict + ["wait_ms": next - now, "reason": isNew ? "too_late" : "done"])
+        return reply(
+            "skipped", at: now, time, conflict + ["wait_ms": next - now, "reason": isNew ? "too_late" : "done"])
     }
 }

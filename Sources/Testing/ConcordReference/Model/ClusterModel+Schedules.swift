@@ -30,7 +30,8 @@ struct ScheduledJob {
 
         /// The generator's lengths divide a day, so any midnight is a boundary.
         func beginning(at time: Int) -> Int {
-            let shift = offset.hasPrefix("-") ? -(String(offset.dropFirst()).milliseconds ?? 0) : offset.milliseconds ?? 0
+            let shift =
+                offset.hasPrefix("-") ? -(String(offset.dropFirst()).milliseconds ?? 0) : offset.milliseconds ?? 0
             return (time - shift) / length * length + shift
         }
     }
@@ -124,7 +125,8 @@ extension ClusterModel {
             let occurrence = named == nil ? nil : run.occurrence
             return reply("started", at: run.startedAt, start, ["token": run.token, "occurrence": occurrence])
         }
-        let now = try leaderTime(for: request, tolerance: named == nil ? max(line.length, 60_000) : 300_000, early: early)
+        let now = try leaderTime(
+            for: request, tolerance: named == nil ? max(line.length, 60_000) : 300_000, early: early)
         let start = line.beginning(at: named ?? now + early)
         var job = schedules[path] ?? ScheduledJob(line: line)
         let isDue = job.isDue(start, of: line, retries: retries)

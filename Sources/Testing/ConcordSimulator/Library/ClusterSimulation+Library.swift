@@ -43,7 +43,8 @@ extension ClusterSimulation {
             return options
         }
         do {
-            let clients = try VirtualClients(seed: plan.seed, members: members.map(\.name), options: options, wallStart: SimulatedClock.wallStart)
+            let clients = try VirtualClients(
+                seed: plan.seed, members: members.map(\.name), options: options, wallStart: SimulatedClock.wallStart)
             library = LibraryWorkload(clients, LibraryLedger(seed: plan.seed, hasTrueClocks: plan.hasTrueClocks))
             events.schedule(.library, at: SimulationPlan.wireStartMicroseconds)
         } catch {

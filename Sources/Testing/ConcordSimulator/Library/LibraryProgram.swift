@@ -113,7 +113,8 @@ struct LibraryProgram: Sendable {
                 byCalendar
                 ? try await client.withLock(
                     path, on: RunCalendar(cron: "* * * * *"), retries: retries, ttl: ttl, wait: ttl, job)
-                : try await client.withLock(path, oncePer: .every(.seconds(2)), retries: retries, ttl: ttl, wait: ttl, job)
+                : try await client.withLock(
+                    path, oncePer: .every(.seconds(2)), retries: retries, ttl: ttl, wait: ttl, job)
             if let name { ledger.update { $0.completeRun(name) } }
         } catch is JobFailure {
             return

@@ -50,7 +50,8 @@ extension ToolDeclaration {
 
             To reboot machines ten minutes apart: concord lock --hold 10m /reboots -- systemctl reboot
             """,
-        arguments: [lockPath, command], flags: [
+        arguments: [lockPath, command],
+        flags: [
             lockWait, ttl, cron, cronZone, late, repeats, oncePer, periodOffset, retry, namedTime, unscheduled, hold,
             maxTime, skipCode,
         ],

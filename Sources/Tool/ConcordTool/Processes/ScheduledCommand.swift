@@ -61,7 +61,8 @@ extension Tool {
     /// The value of --ttl, whose default depends on --cron.
     var commandTTL: Duration {
         let isGiven = parsed.source(of: ToolDeclaration.ttl) != .byDefault
-        return isGiven || parsed[ToolDeclaration.cron] == nil ? parsed[ToolDeclaration.ttl] : ToolDeclaration.calendarTTL
+        return isGiven || parsed[ToolDeclaration.cron] == nil
+            ? parsed[ToolDeclaration.ttl] : ToolDeclaration.calendarTTL
     }
 
     /// What the flags of `concord lock` ask for.
@@ -182,7 +183,9 @@ private final class AnswerReporter: Sendable {
             return "\(path) has had its run in this period, or is still held"
         }
         let time = "\(occurrence) (\(answer.zone ?? "UTC"))"
-        if answer.reason == "too_late" { return "it is too late for the run of \(path) for \(time); see --late and --for" }
+        if answer.reason == "too_late" {
+            return "it is too late for the run of \(path) for \(time); see --late and --for"
+        }
         if answer.outcome == .early { return "the run of \(path) for \(time) is not due yet" }
         return answer.outcome == .blocked ? "\(path) is still held" : "\(path) has had its run for \(time)"
     }

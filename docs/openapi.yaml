@@ -61,6 +61,9 @@ info:
     **Watches.** `GET /v1/watch` streams every node change in order. `?watch` on a lock or service streams its state
     after each change. The response is an open-ended `application/x-ndjson` stream with one JSON document per line.
 
+    **Generated clients** send every default that a schema declares, so defaults appear only in the descriptions. Such a
+    client usually decodes each response as one JSON document, so use long polls in place of streams, and leave out `raw`.
+
     **Console.** `/` and `/console/` serve the web console (docs/reference/console.md), which is not part of this API.
 
     **HTTP.** Members support HTTP/1.1 with keep-alive and pipelining, and HTTP/1.0 with one request per connection.
@@ -153,6 +156,7 @@ paths:
         - $ref: "#/components/parameters/wait"
         - $ref: "#/components/parameters/after"
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/ifNoneMatch"
       responses: &readingResponses
         "200":
@@ -246,6 +250,7 @@ paths:
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
         "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/OtherCluster"}
         "410": {$ref: "#/components/responses/Compacted"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "501": {$ref: "#/components/responses/Unsupported"}
@@ -264,6 +269,7 @@ paths:
         "403": {description: The caller lacks the right.}
         "404": {description: There is no such node.}
         "408": {description: As for GET.}
+        "409": {description: As for GET.}
         "410": {description: As for GET.}
         "429": {description: As for GET.}
         "501": {description: As for GET.}
@@ -285,6 +291,7 @@ paths:
         - $ref: "#/components/parameters/nodeTTL"
         - $ref: "#/components/parameters/container"
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/ifMatch"
         - $ref: "#/components/parameters/ifNoneMatchAny"
         - $ref: "#/components/parameters/fencingToken"
@@ -365,6 +372,7 @@ paths:
         - $ref: "#/components/parameters/nodeTTL"
         - $ref: "#/components/parameters/container"
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/fencingToken"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
@@ -426,6 +434,7 @@ paths:
         An ephemeral node keeps its lease.
       parameters:
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/ifMatch"
         - $ref: "#/components/parameters/fencingToken"
         - $ref: "#/components/parameters/idempotencyKey"
@@ -489,6 +498,7 @@ paths:
         - $ref: "#/components/parameters/recursive"
         - $ref: "#/components/parameters/batch"
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/ifMatch"
         - $ref: "#/components/parameters/fencingToken"
         - $ref: "#/components/parameters/idempotencyKey"
@@ -557,6 +567,7 @@ paths:
         - $ref: "#/components/parameters/nodeTTL"
         - $ref: "#/components/parameters/container"
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/fencingToken"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
@@ -573,6 +584,7 @@ paths:
         is that operation's error with its `index`. The body has at most 4 MiB and 1,000 operations in all.
       parameters:
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/fencingToken"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
@@ -620,6 +632,7 @@ paths:
         child raises its parent's `next_sequence`, so send the parent again with `overwrite` after its children.
       parameters:
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/fencingToken"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
@@ -676,6 +689,7 @@ paths:
         - $ref: "#/components/parameters/limit"
         - $ref: "#/components/parameters/next"
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
       responses:
         "200":
           description: A page of topics.
@@ -690,6 +704,7 @@ paths:
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/OtherCluster"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
   /v1/topics/{name}:
@@ -713,8 +728,8 @@ paths:
       parameters:
         - name: from
           in: query
-          description: The first offset, the oldest retained message, or the next one to be published.
-          schema: {type: string, pattern: "^([1-9][0-9]*|oldest|next)$", default: oldest}
+          description: The first offset, the oldest retained message, or the next one to be published. By default `oldest`.
+          schema: {type: string, pattern: "^([1-9][0-9]*|oldest|next)$"}
         - name: follow
           in: query
           description: Stream messages without end. Cannot be combined with `wait`, `limit`, `consistency` or `min_revision`.
@@ -729,6 +744,7 @@ paths:
         - $ref: "#/components/parameters/consistency"
         - $ref: "#/components/parameters/minRevision"
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
       responses:
         "200":
           description: A page or a stream.
@@ -753,6 +769,7 @@ paths:
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
         "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/OtherCluster"}
         "410": {$ref: "#/components/responses/Compacted"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -762,6 +779,7 @@ paths:
       summary: Append a message, creating the topic if necessary
       parameters:
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/fencingToken"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
@@ -796,6 +814,7 @@ paths:
       summary: Replace a topic's retention, creating the topic if necessary
       parameters:
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/fencingToken"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
@@ -836,6 +855,7 @@ paths:
       summary: Delete a topic and its messages
       parameters:
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/fencingToken"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
@@ -887,13 +907,13 @@ paths:
       parameters:
         - name: path
           in: query
-          description: The node's path, including the leading slash. The node need not exist.
-          schema: {type: string, default: /}
+          description: The node's path, including the leading slash. The node need not exist. By default `/`.
+          schema: {type: string}
           example: /config
         - name: scope
           in: query
-          description: Whether to watch only the node, only its direct children, or the node and all its descendants.
-          schema: {type: string, enum: [node, children, subtree], default: node}
+          description: Whether to watch only the node, only its direct children, or the node and all its descendants. By default `node`.
+          schema: {type: string, enum: [node, children, subtree]}
         - name: from
           in: query
           description: Start with this revision. Cannot be combined with `after` or `initial`.
@@ -912,14 +932,15 @@ paths:
         - $ref: "#/components/parameters/progress"
         - name: values
           in: query
-          description: Whether nodes and events include their values.
-          schema: {type: boolean, default: true}
+          description: Whether nodes and events include their values. By default `true`.
+          schema: {type: boolean}
           allowEmptyValue: true
         - name: timeout
           in: query
-          description: How long the stream may take to begin, from 1ms to 60s.
-          schema: {type: string, pattern: "^([0-9]+(ms|s|m|h|d))+$", default: 5s}
+          description: How long the stream may take to begin, from 1ms to 60s. By default `5s`.
+          schema: {type: string, pattern: "^([0-9]+(ms|s|m|h|d))+$"}
           example: 250ms
+        - $ref: "#/components/parameters/cluster"
       responses:
         "200":
           description: The stream.
@@ -961,6 +982,7 @@ paths:
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/OtherCluster"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
     post:
@@ -974,9 +996,10 @@ paths:
       parameters:
         - name: timeout
           in: query
-          description: How long the stream may take to begin, from 1ms to 60s.
-          schema: {type: string, pattern: "^([0-9]+(ms|s|m|h|d))+$", default: 5s}
+          description: How long the stream may take to begin, from 1ms to 60s. By default `5s`.
+          schema: {type: string, pattern: "^([0-9]+(ms|s|m|h|d))+$"}
           example: 250ms
+        - $ref: "#/components/parameters/cluster"
       requestBody:
         required: true
         content:
@@ -998,12 +1021,12 @@ paths:
                     properties:
                       id: {type: string}
                       path: {type: string}
-                      scope: {type: string, enum: [node, children, subtree], default: node}
+                      scope: {type: string, enum: [node, children, subtree], description: "By default `node`."}
                       from: {type: integer, minimum: 1}
                       after: {type: integer, minimum: 0}
                       initial: {type: boolean}
-                      progress: {type: string, pattern: "^([0-9]+(ms|s|m|h|d))+$", default: 10s}
-                      values: {type: boolean, default: true}
+                      progress: {type: string, pattern: "^([0-9]+(ms|s|m|h|d))+$", description: "By default `10s`."}
+                      values: {type: boolean, description: "By default `true`."}
             example: {watches: [{id: config, path: /config, scope: subtree, after: 71}, {id: me, path: /workers/w1}]}
       responses:
         "200":
@@ -1018,6 +1041,7 @@ paths:
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/OtherCluster"}
         "413": {$ref: "#/components/responses/TooLarge"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -1030,6 +1054,7 @@ paths:
         - $ref: "#/components/parameters/limit"
         - $ref: "#/components/parameters/next"
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
       responses:
         "200":
           description: A page of leases.
@@ -1043,6 +1068,7 @@ paths:
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/OtherCluster"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
     post:
@@ -1054,6 +1080,7 @@ paths:
         was first sent, on a clock that keeps running while the machine is suspended.
       parameters:
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
         - name: Concord-Process
@@ -1072,6 +1099,8 @@ paths:
       responses:
         "201":
           description: The lease. Its id is the revision of the grant, in 16 hexadecimal digits.
+          headers:
+            Concord-Cluster: {$ref: "#/components/headers/Cluster"}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Lease"}
@@ -1095,6 +1124,7 @@ paths:
       summary: Renew up to 10,000 leases at once
       parameters:
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
       requestBody:
         required: true
         content:
@@ -1129,6 +1159,7 @@ paths:
       description: Does not renew the lease. Lists at most 1,000 nodes and 1,000 locks, and no service instances.
       parameters:
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
       responses:
         "200":
           description: The lease.
@@ -1157,6 +1188,7 @@ paths:
       summary: Revoke a lease and remove everything it owns
       parameters:
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       responses:
@@ -1189,6 +1221,7 @@ paths:
         increases without a write of your own, another client has changed or taken over one of the lease's resources.
       parameters:
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
       responses:
         "200":
           description: The lease was renewed.
@@ -1225,6 +1258,7 @@ paths:
           schema: {type: string}
           example: 30s
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/fencingToken"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
@@ -1254,12 +1288,13 @@ paths:
       parameters:
         - name: prefix
           in: query
-          description: Only the lock at this path and those below it.
-          schema: {type: string, default: /}
+          description: Only the lock at this path and those below it. By default `/`.
+          schema: {type: string}
           example: /billing
         - $ref: "#/components/parameters/limit"
         - $ref: "#/components/parameters/next"
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
       responses:
         "200":
           description: A page of locks.
@@ -1278,6 +1313,7 @@ paths:
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/OtherCluster"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
   /v1/locks/{path}:
@@ -1292,7 +1328,7 @@ paths:
 
         With `watch`, the response streams the lock's state, initially and after each change. Intermediate states may be
         skipped. `progress`, `no_leader` and `end` messages are sent as in `GET /v1/watch`; unlike lock documents, they
-        have a `type` field. A watch ignores `wait`, `after`, `consistency` and `min_revision`.
+        have a `type` field. `watch` excludes `wait`, `after`, `consistency` and `min_revision`.
       parameters:
         - $ref: "#/components/parameters/wait"
         - $ref: "#/components/parameters/after"
@@ -1301,6 +1337,7 @@ paths:
         - $ref: "#/components/parameters/consistency"
         - $ref: "#/components/parameters/minRevision"
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
       responses:
         "200":
           description: The lock.
@@ -1325,6 +1362,7 @@ paths:
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/OtherCluster"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
     post:
@@ -1338,6 +1376,7 @@ paths:
         the queue. A request that is repeated at the same member, to wait at least as long, is answered with 504.
       parameters:
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
       requestBody:
         required: true
         content:
@@ -1403,6 +1442,7 @@ paths:
           schema: {type: integer, minimum: 0}
           example: 1001
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       responses:
@@ -1435,12 +1475,13 @@ paths:
       parameters:
         - name: prefix
           in: query
-          description: Only the guard at this path and those below it.
-          schema: {type: string, default: /}
+          description: Only the guard at this path and those below it. By default `/`.
+          schema: {type: string}
           example: /billing
         - $ref: "#/components/parameters/limit"
         - $ref: "#/components/parameters/next"
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
       responses:
         "200":
           description: A page of guards.
@@ -1452,6 +1493,7 @@ paths:
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/OtherCluster"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
   /v1/schedules:
@@ -1462,10 +1504,11 @@ paths:
       parameters:
         - name: prefix
           in: query
-          description: Only the schedule at this path and those below it.
-          schema: {type: string, default: /}
+          description: Only the schedule at this path and those below it. By default `/`.
+          schema: {type: string}
           example: /billing
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
       responses:
         "200":
           description: All of them, which are at most 1,000.
@@ -1485,6 +1528,7 @@ paths:
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/OtherCluster"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
   /v1/schedules/{path}:
@@ -1496,6 +1540,7 @@ paths:
       summary: Get the latest 20 runs under a lock
       parameters:
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
       responses:
         "200":
           description: The schedule.
@@ -1519,6 +1564,7 @@ paths:
             application/problem+json:
               schema: {$ref: "#/components/schemas/Problem"}
         "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/OtherCluster"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
     post:
@@ -1531,6 +1577,7 @@ paths:
         `POST /v1/locks/{path}`, and ask again as its holder. The path has at most 256 bytes.
       parameters: &scheduleWriting
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody:
@@ -1667,6 +1714,7 @@ paths:
       description: Returns only the guard set on this exact path. Guards on its ancestors also apply to writes.
       parameters:
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
       responses:
         "200":
           description: The guard.
@@ -1683,6 +1731,7 @@ paths:
             application/problem+json:
               schema: {$ref: "#/components/schemas/Problem"}
         "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/OtherCluster"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
     put:
@@ -1694,6 +1743,7 @@ paths:
         changing or removing a guard requires the tokens of all guards at, above and below the path.
       parameters: &guardWriting
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/fencingToken"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
@@ -1753,6 +1803,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/consistency"
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - name: format
           in: query
           description: |
@@ -1775,6 +1826,7 @@ paths:
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/OtherCluster"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "501": {$ref: "#/components/responses/Unsupported"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -1793,7 +1845,7 @@ paths:
 
         With `watch`, the response streams the list, initially and after each change to an instance. Intermediate states
         may be skipped. `progress`, `no_leader` and `end` messages are sent as in `GET /v1/watch`; unlike lists, they
-        have a `type` field. A watch ignores `wait`, `after`, `consistency` and `min_revision`.
+        have a `type` field. `watch` excludes `wait`, `after`, `consistency` and `min_revision`.
       parameters:
         - name: tag
           in: query
@@ -1822,8 +1874,8 @@ paths:
           allowEmptyValue: true
         - name: limit
           in: query
-          description: With `changes`, the most changes to return.
-          schema: {type: integer, minimum: 1, maximum: 1000, default: 100}
+          description: With `changes`, the most changes to return. By default 100.
+          schema: {type: integer, minimum: 1, maximum: 1000}
         - name: If-None-Match
           in: header
           description: The `ETag` of the client's cached list. The response is 304 if the instances are unchanged.
@@ -1835,6 +1887,7 @@ paths:
         - $ref: "#/components/parameters/consistency"
         - $ref: "#/components/parameters/minRevision"
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
       responses:
         "200":
           description: The instances.
@@ -1873,6 +1926,7 @@ paths:
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/OtherCluster"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
   /v1/services/{name}/{instance}:
@@ -1892,6 +1946,7 @@ paths:
         differs, such a registration takes no revision. A check of an IP address outside `--probe-allow` gets 400.
       parameters:
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody:
@@ -1941,6 +1996,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/instanceLease"
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       responses:
@@ -1977,6 +2033,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/instanceLease"
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody:
@@ -2024,6 +2081,7 @@ paths:
           description: If sent, this lease must own the instance.
           schema: {type: string, pattern: "^[0-9a-fA-F]{16}$"}
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody:
@@ -2061,6 +2119,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/consistency"
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
       responses:
         "200":
           description: The current state.
@@ -2071,6 +2130,7 @@ paths:
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/OtherCluster"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
   /v1/auth/init:
@@ -2081,6 +2141,7 @@ paths:
       description: Served only on a member's admin socket. On the client port, it gets 403.
       parameters:
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody:
@@ -2115,6 +2176,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/accessNext"
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
       responses:
         "200":
           description: The current state.
@@ -2125,6 +2187,7 @@ paths:
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/OtherCluster"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
   /v1/auth/roles/{name}:
@@ -2136,6 +2199,7 @@ paths:
       summary: Read a role
       parameters:
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
       responses:
         "200":
           description: The current state.
@@ -2147,6 +2211,7 @@ paths:
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
         "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/OtherCluster"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
     put:
@@ -2155,6 +2220,7 @@ paths:
       summary: Create a role or replace its rights
       parameters:
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody:
@@ -2187,6 +2253,7 @@ paths:
       summary: Delete a role that no token has
       parameters:
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       responses: *accessChange200
@@ -2198,6 +2265,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/accessNext"
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
       responses:
         "200":
           description: The current state.
@@ -2208,6 +2276,7 @@ paths:
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/OtherCluster"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
   /v1/auth/tokens/{id}:
@@ -2219,6 +2288,7 @@ paths:
       summary: Read a token's properties
       parameters:
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
       responses:
         "200":
           description: The current state.
@@ -2230,6 +2300,7 @@ paths:
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
         "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/OtherCluster"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
     put:
@@ -2239,6 +2310,7 @@ paths:
       description: An id that exists gets 409, and an unknown role 404.
       parameters:
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody:
@@ -2254,6 +2326,7 @@ paths:
       summary: Change a token's roles, expiry or rate
       parameters:
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody:
@@ -2270,6 +2343,7 @@ paths:
       description: The last token with the role `admin` and no expiry gets 409.
       parameters:
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       responses: *accessChange200
@@ -2282,6 +2356,7 @@ paths:
       summary: Give a token a new secret
       parameters:
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody:
@@ -2299,6 +2374,7 @@ paths:
       description: Linearizable, like every read. Fields known only to the leader may be absent on other members.
       parameters:
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
       responses:
         "200":
           description: The members.
@@ -2325,6 +2401,7 @@ paths:
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/OtherCluster"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
   /v1/cluster/leader:
@@ -2339,6 +2416,7 @@ paths:
         sees the new leader.
       parameters:
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
       requestBody:
         required: false
         description: If the body or `to` is omitted, the leader chooses the most up-to-date follower.
@@ -2394,6 +2472,7 @@ paths:
         run at a time.
       parameters:
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody:
@@ -2430,6 +2509,7 @@ paths:
       description: A change can be cancelled until its joint configuration is in the log. After that it must finish.
       parameters:
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       responses:
@@ -2457,6 +2537,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/consistency"
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
       responses:
         "200":
           description: All settings and the feature level.
@@ -2468,6 +2549,7 @@ paths:
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/OtherCluster"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
     put:
@@ -2477,6 +2559,7 @@ paths:
       description: Changes the given settings atomically. They are replicated and take effect at the same revision on every member.
       parameters:
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody:
@@ -2520,10 +2603,11 @@ paths:
           example: /app/
         - name: limit
           in: query
-          description: The most rows below a prefix.
-          schema: {type: integer, minimum: 1, maximum: 1000, default: 100}
+          description: The most rows below a prefix. By default 100.
+          schema: {type: integer, minimum: 1, maximum: 1000}
         - $ref: "#/components/parameters/consistency"
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
       responses:
         "200":
           description: The total, and its largest parts.
@@ -2535,6 +2619,7 @@ paths:
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/OtherCluster"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
   /v1/quotas:
@@ -2545,6 +2630,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/consistency"
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
       responses:
         "200":
           description: All quotas.
@@ -2556,6 +2642,7 @@ paths:
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/OtherCluster"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
     put:
@@ -2571,6 +2658,7 @@ paths:
           schema: {type: string, maxLength: 521}
           example: /app/
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody:
@@ -2609,6 +2697,7 @@ paths:
           schema: {type: string, maxLength: 521}
           example: /app/
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       responses:
@@ -2685,6 +2774,7 @@ paths:
         - $ref: "#/components/parameters/consistency"
         - $ref: "#/components/parameters/minRevision"
         - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
       responses:
         "200":
           description: The file.
@@ -2692,10 +2782,6 @@ paths:
             Concord-Revision: {$ref: "#/components/headers/Revision"}
             Concord-Epoch: {$ref: "#/components/headers/Epoch"}
             Concord-Cluster: {$ref: "#/components/headers/Cluster"}
-            Concord-Cluster:
-              description: The id of the cluster.
-              schema: {type: string}
-              example: 5b0c1f8e7d6a49b2a3c4d5e6f7081920
             Concord-Index:
               description: The last log index included in the snapshot.
               schema: {type: integer}
@@ -2714,6 +2800,7 @@ paths:
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/OtherCluster"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
   /v1/status:
@@ -2850,8 +2937,8 @@ components:
     consistency:
       name: consistency
       in: query
-      description: "`local` reads this member's own state, which may be stale."
-      schema: {type: string, enum: [linearizable, local], default: linearizable}
+      description: "`local` reads this member's own state, which may be stale. By default `linearizable`."
+      schema: {type: string, enum: [linearizable, local]}
     minRevision:
       name: min_revision
       in: query
@@ -2884,8 +2971,8 @@ components:
     limit:
       name: limit
       in: query
-      description: The maximum number of entries per page.
-      schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}
+      description: The maximum number of entries per page. By default 1000.
+      schema: {type: integer, minimum: 1, maximum: 1000}
     next:
       name: next
       in: query
@@ -2920,8 +3007,8 @@ components:
     timeout:
       name: timeout
       in: query
-      description: How long the request may take, from 1ms to 60s.
-      schema: {type: string, pattern: "^([0-9]+(ms|s|m|h|d))+$", default: 5s}
+      description: How long the request may take, from 1ms to 60s. By default `5s`.
+      schema: {type: string, pattern: "^([0-9]+(ms|s|m|h|d))+$"}
       example: 250ms
     leaseID:
       name: id
@@ -3018,9 +3105,14 @@ components:
       in: query
       description: |
         How long the stream may be idle before a `progress` message is sent, from 100ms to 10s. Treat the connection as
-        lost after three intervals of silence.
-      schema: {type: string, pattern: "^([0-9]+(ms|s|m|h|d))+$", default: 10s}
+        lost after three intervals of silence. By default `10s`.
+      schema: {type: string, pattern: "^([0-9]+(ms|s|m|h|d))+$"}
       example: 2s
+    cluster:
+      name: Concord-Cluster
+      in: header
+      description: The cluster id from an earlier response. Any other cluster refuses the request with 409 `other_cluster`.
+      schema: {type: string, pattern: "^[0-9a-f]{32}$"}
     fencingToken:
       name: Concord-Fencing-Token
       in: header
@@ -3045,7 +3137,7 @@ components:
       name: If-None-Match
       in: header
       description: Write only if the node does not exist.
-      schema: {type: string, const: "*"}
+      schema: {type: string, enum: ["*"]}
     idempotencyKey:
       name: Idempotency-Key
       in: header
@@ -3226,7 +3318,7 @@ components:
       properties:
         path: {type: string}
         lock: {type: string}
-        op: {type: string, enum: ["=", "!=", "<", ">"], default: "="}
+        op: {type: string, enum: ["=", "!=", "<", ">"], description: "By default `=`."}
         exists: {type: boolean}
         held: {type: boolean}
         value: {type: [string, "null"]}
@@ -3343,8 +3435,8 @@ components:
       type: object
       additionalProperties: false
       properties:
-        messages: {type: integer, minimum: 1, maximum: 100000, default: 10000}
-        bytes: {type: integer, minimum: 1, maximum: 268435456, default: 16777216}
+        messages: {type: integer, minimum: 1, maximum: 100000, description: "By default 10000."}
+        bytes: {type: integer, minimum: 1, maximum: 268435456, description: "By default 16777216."}
         age: {$ref: "#/components/schemas/Duration", description: "From 1s to 8760h; no limit by default."}
     TopicChange:
       type: object
@@ -3636,7 +3728,7 @@ components:
         port: {type: integer, minimum: 1, maximum: 65535}
         tags: {type: array, items: {type: string}}
         zone: {type: string}
-        weight: {type: integer, minimum: 1, maximum: 1000000, default: 1}
+        weight: {type: integer, minimum: 1, maximum: 1000000, description: "By default 1."}
         metadata: {type: object, additionalProperties: {type: string}}
         checks: {type: array, maxItems: 8, items: {$ref: "#/components/schemas/CheckDefinition"}}
         remove_after:
@@ -3651,7 +3743,7 @@ components:
       required: [name]
       properties:
         name: {type: string, pattern: "^[A-Za-z0-9_:-][A-Za-z0-9_.:-]{0,63}$", description: Unique within the instance.}
-        status: {type: string, enum: [passing, warning, failing], default: failing, description: Until the first result.}
+        status: {type: string, enum: [passing, warning, failing], description: "Until the first result. By default `failing`."}
         tcp: {type: string, description: "`[tcp://]HOST:PORT`. Passes on a connection."}
         http:
           type: string
@@ -3663,9 +3755,9 @@ components:
         report: {type: boolean, description: "If true, a client reports the status."}
         interval: {$ref: "#/components/schemas/Duration", description: "Probed only. From 1s to 1h; default 10s."}
         timeout: {$ref: "#/components/schemas/Duration", description: "Probed only. From 50ms to 1m; default 2s."}
-        fall: {type: integer, minimum: 1, maximum: 16, default: 3, description: Bad rounds in a row that change the status.}
-        rise: {type: integer, minimum: 1, maximum: 16, default: 2, description: Good rounds in a row that change the status.}
-        method: {type: string, enum: [GET, HEAD], default: GET, description: With `http` only.}
+        fall: {type: integer, minimum: 1, maximum: 16, description: "Bad rounds in a row that change the status. By default 3."}
+        rise: {type: integer, minimum: 1, maximum: 16, description: "Good rounds in a row that change the status. By default 2."}
+        method: {type: string, enum: [GET, HEAD], description: "With `http` only. By default `GET`."}
         headers:
           type: object
           maxProperties: 16
@@ -3673,9 +3765,9 @@ components:
           description: |
             With `http` only; never shown again. Values are printable ASCII. `Connection`, `Content-Length`, `Expect`,
             `TE`, `Transfer-Encoding` and `Upgrade` are refused.
-        tls: {type: boolean, default: false, description: With `grpc` only.}
+        tls: {type: boolean, description: "With `grpc` only. By default `false`."}
         tls_server_name: {type: string, description: "With TLS only. The name that the certificate must bear, if not HOST."}
-        tls_verify: {type: boolean, default: true, description: With TLS only.}
+        tls_verify: {type: boolean, description: "With TLS only. By default `true`."}
         ttl:
           $ref: "#/components/schemas/Duration"
           description: With `report` only; from 1s to 24h. The check becomes `failing` after this long without a report.
@@ -4016,46 +4108,43 @@ components:
       type: object
       additionalProperties: false
       properties:
-        value_bytes_max: {type: integer, minimum: 1, maximum: 4194304, default: 1048576}
-        path_bytes_max: {type: integer, minimum: 1, maximum: 65535, default: 4096}
-        path_levels_max: {type: integer, minimum: 1, maximum: 1024, default: 64}
-        nodes_changed_max: {type: integer, minimum: 1, maximum: 1000000, default: 10000}
-        state_bytes_max: {type: integer, minimum: 1, maximum: 1099511627776, default: 4294967296}
-        state_nodes_max: {type: integer, minimum: 1, maximum: 1000000000, default: 10000000}
-        history_bytes_max: {type: integer, minimum: 0, maximum: 1099511627776, default: 268435456}
-        history_revisions_max: {type: integer, minimum: 0, maximum: 1000000000, default: 10000000}
-        clients_max: {type: integer, minimum: 1, maximum: 100000000, default: 100000}
-        idempotency_keys_max: {type: integer, minimum: 1, maximum: 100000000, default: 1000000}
-        idempotency_bytes_max: {type: integer, minimum: 1, maximum: 1099511627776, default: 536870912}
-        idempotency_kept_ms: {type: integer, minimum: 600000, maximum: 86400000, default: 600000}
-        client_kept_ms: {type: integer, minimum: 600000, maximum: 86400000, default: 600000}
-        client_open_max: {type: integer, minimum: 1, maximum: 65536, default: 1024}
+        value_bytes_max: {type: integer, minimum: 1, maximum: 4194304, description: "By default 1048576."}
+        path_bytes_max: {type: integer, minimum: 1, maximum: 65535, description: "By default 4096."}
+        path_levels_max: {type: integer, minimum: 1, maximum: 1024, description: "By default 64."}
+        nodes_changed_max: {type: integer, minimum: 1, maximum: 1000000, description: "By default 10000."}
+        state_bytes_max: {type: integer, minimum: 1, maximum: 1099511627776, description: "By default 4294967296."}
+        state_nodes_max: {type: integer, minimum: 1, maximum: 1000000000, description: "By default 10000000."}
+        history_bytes_max: {type: integer, minimum: 0, maximum: 1099511627776, description: "By default 268435456."}
+        history_revisions_max: {type: integer, minimum: 0, maximum: 1000000000, description: "By default 10000000."}
+        clients_max: {type: integer, minimum: 1, maximum: 100000000, description: "By default 100000."}
+        idempotency_keys_max: {type: integer, minimum: 1, maximum: 100000000, description: "By default 1000000."}
+        idempotency_bytes_max: {type: integer, minimum: 1, maximum: 1099511627776, description: "By default 536870912."}
+        idempotency_kept_ms: {type: integer, minimum: 600000, maximum: 86400000, description: "By default 600000."}
+        client_kept_ms: {type: integer, minimum: 600000, maximum: 86400000, description: "By default 600000."}
+        client_open_max: {type: integer, minimum: 1, maximum: 65536, description: "By default 1024."}
         lease_ttl_min_ms:
           type: integer
           minimum: 100
           maximum: 86400000
-          default: 1000
-          description: The shortest `ttl` of a new lease.
+          description: The shortest `ttl` of a new lease. By default 1000.
         service_panic_percent:
           type: integer
           minimum: 0
           maximum: 100
-          default: 1
           description: |
             A service is in panic while fewer than this share of its undrained instances are listed; 0 turns panic off.
             Any other value also keeps the instances of silent agents listed while the leader doubts its own view.
+            By default 1.
         etcd_request_bytes_max:
           type: integer
           minimum: 1024
           maximum: 4194304
-          default: 1572864
-          description: The largest write of an etcd client.
+          description: The largest write of an etcd client. By default 1572864.
         etcd_txn_ops_max:
           type: integer
           minimum: 1
           maximum: 1000
-          default: 128
-          description: The length of each list in a transaction of an etcd client.
+          description: The length of each list in a transaction of an etcd client. By default 128.
     Version:
       type: object
       required: [version, build, api, feature_level, cluster_feature_level]
@@ -4136,7 +4225,7 @@ components:
       type: object
       additionalProperties: false
       properties:
-        overlap: {type: string, pattern: "^([0-9]+(ms|s|m|h|d))+$", default: 24h, description: How long the old secret works.}
+        overlap: {type: string, pattern: "^([0-9]+(ms|s|m|h|d))+$", description: "How long the old secret works. By default `24h`."}
         secret: {$ref: "#/components/schemas/TokenSecret"}
     AccessInitRequest:
       type: object
@@ -4273,6 +4362,11 @@ components:
         - `conflict`: the value to increment is not a number, the sum overflows, the client's sequence number has
           already completed, a write to an ephemeral node specifies no owner, the parent is ephemeral, the node or
           instance belongs to a newer lease, or the cluster's feature level does not support the request yet.
+      content:
+        application/problem+json:
+          schema: {$ref: "#/components/schemas/Problem"}
+    OtherCluster:
+      description: "`other_cluster`: `Concord-Cluster` names another cluster."
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}

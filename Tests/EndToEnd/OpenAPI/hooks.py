@@ -10,6 +10,7 @@ import schemathesis
 MEMBER = "http://127.0.0.1:7400"
 UNITS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000}
 DEFAULT_SETTINGS = requests.get(f"{MEMBER}/v1/cluster/settings").json().get("settings")
+CLUSTER = requests.get(f"{MEMBER}/v1/version").headers["Concord-Cluster"]
 CALLS = itertools.count()
 
 
@@ -47,8 +48,12 @@ def use_existing_objects(case):
 
 @schemathesis.hook
 def before_call(context, case, kwargs):
-    if next(CALLS) % 2:
+    call = next(CALLS)
+    if call % 2:
         use_existing_objects(case)
+    # A random cluster id gets a request refused before anything else is looked at.
+    elif call % 10 and "Concord-Cluster" in case.headers:
+        case.headers["Concord-Cluster"] = CLUSTER
     if isinstance(case.body, dict):
         shorten(case.body, "wait", UNITS["h"])
     if isinstance(case.query, dict):

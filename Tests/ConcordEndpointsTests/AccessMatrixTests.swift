@@ -68,7 +68,10 @@ import Testing
         "DELETE /v1/locks/{path}": [Sample("?lease=LEASE", needs: lock)],
         "GET /v1/locks/{path}": ["", "?watch", "?wait=1s&after=1"],
         "GET /v1/locks": ["?prefix=/a"],
-        "POST /v1/schedules/{path}": [Sample(#" {"lease":"LEASE","period":"1d"}"#, needs: lock)],
+        "POST /v1/schedules/{path}": [
+            Sample(#" {"lease":"LEASE","period":"1d"}"#, needs: lock),
+            Sample(#" {"lease":"LEASE","cron":"@daily"}"#, needs: lock),
+        ],
         "PATCH /v1/schedules/{path}": [
             Sample(#" {"lease":"LEASE","token":1,"succeeded":true}"#, needs: lock, status: 409)
         ],

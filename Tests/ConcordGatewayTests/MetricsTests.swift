@@ -27,6 +27,21 @@ import Testing
         #expect(ages(4).suffix(2) == ["4.0", "4.0"])
     }
 
+    @Test func `a member that lacks a job's zone exports no time of it`() {
+        let member = WatchDriver()
+        member.apply(.lease(.grant(ttlMilliseconds: 60_000)))
+        var start = OccurrenceStart(
+            lock: Key(text: "/a"), lease: LeaseID(member.state.revision.rawValue),
+            timetable: .calendar(JobCalendar(cron: "0 7 * * *", zone: "Europe/London")))
+        start.excerpt.occurrences = (0..<3).map { DueTime(name: $0, time: $0 * 86_400_000) }
+        member.apply(.lock(.schedule(.startOccurrence(start))))
+        var page = MetricsText()
+        page.addSchedules(member.state, wallMilliseconds: 1 << 40)
+        #expect(
+            page.text.split(separator: "\n").filter { !$0.hasPrefix("#") }
+                == [#"concord_schedule_failed{lock="/a"} 0"#, #"concord_schedule_conflicts{lock="/a"} 0"#])
+    }
+
     @Test func `a schedule shows its missed periods although nobody asks for it any more`() throws {
         let member = WatchDriver()
         member.apply(.lease(.grant(ttlMilliseconds: 60_000)))
@@ -40,7 +55,10 @@ import Testing
                 String($0.replacing("concord_schedule_", with: "").replacing(#"{lock="/a\"b"}"#, with: ""))
             }
         }
-        #expect(values(at: 20_000) == ["missed_periods 0", "due_seconds 20.0", "period_seconds 60.0"])
+        #expect(
+            values(at: 20_000) == [
+                "missed_periods 0", "due_seconds 20.0", "period_seconds 60.0", "failed 0", "conflicts 0",
+            ])
         let finish = RunFinish(lock: lock, lease: lease, token: member.state.revision, hasSucceeded: true)
         member.apply(.lock(.schedule(.finish(finish))))
         #expect(values(at: 20_000).prefix(2) == ["missed_periods 0", "due_seconds 0.0"])

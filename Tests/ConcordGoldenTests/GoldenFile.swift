@@ -133,7 +133,8 @@ func knownKinds(_ decode: (UInt8) throws(ByteError) -> Void) -> Set<UInt8> {
     /// A golden file protects nothing unless a test reads it.
     @Test func `every golden file is covered by a test`() throws {
         let covered = [
-            "access-image", "capacity-image", "commands", "consensus", "consul-image", "entries", "etcd-image",
+            "access-image", "calendar-image", "capacity-image", "commands", "consensus", "consul-image", "entries",
+            "etcd-image",
             "handshake",
             "health-image", "lease-image", "machine-image", "operations", "peer-messages", "schedule-image",
             "shares-image", "state-image",

@@ -25,7 +25,48 @@ import Testing
         ("start or retry a monthly run", start(Schedule(.calendarMonth, offset: -2), lease, retries: true)),
         ("finish a run", finish(lease, token: 9, exitCode: nil)), ("fail a run", finish(lease, token: 9, exitCode: 7)),
         ("forget a schedule", .lock(.schedule(.forget(lock)))),
+        ("start an occurrence", start(occurrence: 3, lease)), ("start a named period", startNamedPeriod(lease)),
     ]
+
+    private static func start(occurrence number: Int64, _ lease: LeaseID, named: Int64? = nil) -> Operation {
+        let calendar = JobCalendar(cron: "@hourly", zone: "UTC", late: 60_000)
+        var start = OccurrenceStart(lock: lock, lease: lease, timetable: .calendar(calendar), retries: true)
+        start.named = named
+        start.after = named == nil ? 7 : nil
+        start.leaderTime = number * 3_600_000 + 1
+        start.excerpt = CalendarExcerpt(
+            time: number * 3_600_000,
+            occurrences: (number - 1...number + 2).map { DueTime(name: $0, time: $0 * 3_600_000) },
+            backlog: CalendarExcerpt.Backlog(since: -1, count: 2))
+        return .lock(.schedule(.startOccurrence(start)))
+    }
+
+    private static func startNamedPeriod(_ lease: LeaseID) -> Operation {
+        guard let schedule = Schedule(.calendarMonth) else { preconditionFailure("a golden schedule is invalid") }
+        var start = OccurrenceStart(lock: lock, lease: lease, timetable: .periods(schedule), callerTime: 1001)
+        start.named = 5
+        start.leaderTime = 1000
+        return .lock(.schedule(.startOccurrence(start)))
+    }
+
+    @Test func `an image with a calendar matches its golden bytes`() throws {
+        var state = StateMachine(settings: [SettingValue(.historyRevisionsMax, 0)])
+        let grants = Array(repeating: Operation.lease(.grant(ttlMilliseconds: 2000)), count: 3)
+        let operations: [Operation] =
+            [.raiseFeatureLevel(6)] + grants + [
+                Self.start(Schedule(.fixed(milliseconds: 5000)), LeaseID(1)), .lease(.revoke(LeaseID(1))),
+                Self.start(occurrence: 1, LeaseID(2)), Self.finish(LeaseID(2), token: 6, exitCode: nil),
+                .lock(.release(Self.lock, LeaseID(2), token: nil)), Self.start(occurrence: 3, LeaseID(2)),
+                .lease(.revoke(LeaseID(2))), Self.start(occurrence: 3, LeaseID(3), named: 2),
+            ]
+        for operation in operations {
+            state.beginEntry(epoch: Epoch(1), clock: state.clock + 10)
+            _ = state.apply(Command(operation: operation))
+        }
+        #expect(state.schedule(of: Self.lock)?.runs.map(\.name) == [2, 3, 1, nil])
+        #expect(state.schedule(of: Self.lock)?.runs.map(\.result) == [.running, .lost, .succeeded, .lost])
+        try GoldenFile("calendar-image").verify(imageOf: state, named: "a calendar")
+    }
 
     @Test func `an image with a schedule matches its golden bytes`() throws {
         var state = StateMachine(settings: [SettingValue(.historyRevisionsMax, 0)])

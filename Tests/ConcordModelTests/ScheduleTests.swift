@@ -24,7 +24,7 @@ import Testing
     ) throws {
         let length = seconds == 0 ? Schedule.Length.calendarMonth : .fixed(milliseconds: Int64(seconds) * 1000)
         let schedule = try #require(Schedule(length, offset: Int64(offset) * 1000))
-        #expect(try schedule.period(startedAt: time(start)) == time(begin)..<time(end))
+        #expect(try schedule.period(startedAt: time(start), level: 5) == time(begin)..<time(end))
     }
 
     @Test func `months are those of the calendar for five centuries`() throws {

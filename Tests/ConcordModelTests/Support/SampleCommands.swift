@@ -171,6 +171,20 @@ struct SampleCommands {
             return .finish(finish)
         }
         let time = Int64(random.below(1 << 48))
+        guard random.chance(percent: 50) else {
+            let calendar = JobCalendar(cron: "0 7 * * *", zone: "Asia/Tokyo", late: hasOption ? 60_000 : nil)
+            var start = OccurrenceStart(
+                lock: lock, lease: lease(), timetable: flag ? .periods(schedule) : .calendar(calendar), retries: flag,
+                callerTime: hasOption ? time / 2 : nil)
+            start.named = flag ? time / 3 : nil
+            start.after = hasOption ? nil : time / 4
+            start.excerpt = CalendarExcerpt(
+                time: time / 5,
+                occurrences: (0..<Int64(random.below(17))).map { DueTime(name: $0, time: time / 6 + $0) },
+                backlog: hasOption ? CalendarExcerpt.Backlog(since: -1, count: random.below(1000)) : nil)
+            start.leaderTime = time
+            return .startOccurrence(start)
+        }
         return .start(
             RunStart(
                 lock: lock, lease: lease(), schedule: schedule, retries: flag, callerTime: hasOption ? time / 2 : nil,

@@ -54,7 +54,9 @@ import Testing
             return hasStarted
         }
 
-        func missed(at time: Int64) -> UInt64? { record?.missedCount(at: time * 1000) }
+        var schedule: Schedule? { if case .periods(let schedule) = record?.timetable { schedule } else { nil } }
+
+        func missed(at time: Int64) -> UInt64? { schedule.flatMap { record?.missedCount(of: $0, at: time * 1000) } }
     }
 
     @Test(arguments: [true, false, nil])
@@ -171,7 +173,9 @@ import Testing
         job.start(at: 1495)
         #expect([1496, 1650, 1700].map(job.missed) == [4, 4, 5])
         job.finish(true)
-        #expect(job.missed(at: 1700) == 5 && job.record?.owedPeriod == 1_600_000..<1_700_000)
+        #expect(
+            job.missed(at: 1700) == 5
+                && job.schedule.flatMap { job.record?.owedPeriod(of: $0) } == 1_600_000..<1_700_000)
     }
 
     @Test func `the runs and the schedules are bounded`() {
@@ -186,6 +190,15 @@ import Testing
         job.lock = Key(text: "/more")
         #expect(job.start(at: 1000).code == .limitExceeded && job.state.holder("/more") == nil)
         #expect(job.state.schedules(below: Key(text: "/job")).map(\.lock.text) == ["/job", "/job/a"])
+    }
+
+    @Test(arguments: [5, 6] as [UInt16])
+    func `level 6 narrows the early margin, and only it notes a change of the schedule`(level: UInt16) {
+        var job = Job(level: level)
+        #expect([1000, 1950].map { job.run(at: $0, every: 1000) } == [true, level == 5])
+        job.run(at: 1951, every: 2000)
+        #expect((job.record?.ledger != nil) == (level == 6))
+        expectConsistent(job.state)
     }
 
     @Test func `level 4 refuses a start, and stays as it was`() {

@@ -24,7 +24,7 @@ struct MetricsPage {
         addConnections(ingress)
         addLoad(ingress.gateway)
         addRaft(voters: replica.votersCount)
-        addState(replica.state)
+        addState(replica.state, zones: ingress.gateway.environment.zones)
         addCapacity(replica, ingress.gateway)
         addHealth(replica.state, replica.probeMetrics)
         addMember(isReady: ingress.gateway.member.isHealthy)
@@ -96,7 +96,7 @@ struct MetricsPage {
         page.add(.counter, "concord_snapshots_written_total", metrics.snapshotsWritten, "Snapshots written.")
     }
 
-    private mutating func addState(_ state: StateMachine) {
+    private mutating func addState(_ state: StateMachine, zones: ZoneDatabase) {
         page.add(.gauge, "concord_revision", status.revision.rawValue, "The applied revision.")
         page.add(.gauge, "concord_nodes", status.nodesCount, "Nodes in the state.")
         page.add(.gauge, "concord_nodes_limit", status.stateNodesMax, "The limit state_nodes_max in force.")
@@ -105,7 +105,7 @@ struct MetricsPage {
         page.add(.gauge, "concord_leases", state.leasesCount, "Live leases.")
         page.add(.gauge, "concord_locks", state.locksCount, "Held locks.")
         metrics.oldestLocks.write(state, wallMilliseconds: SystemClock.wallMilliseconds(), to: &page)
-        page.addSchedules(state, wallMilliseconds: SystemClock.wallMilliseconds(), zones: gateway.environment.zones)
+        page.addSchedules(state, wallMilliseconds: SystemClock.wallMilliseconds(), zones: zones)
         flag(
             "concord_state_diverged", status.agreement == .diverged || status.agreement == .divided,
             "Whether this member's state differs from that of the others.")

@@ -1,0 +1,97 @@
+import ConcordClient
+import ConcordTestKit
+import Foundation
+import Synchronization
+import Testing
+
+/// Jobs by calendar that wait for their time, their lock or their cluster.
+@Suite struct WaitingJobTests {
+    private let daily = RunCalendar(cron: "0 7 * * *")
+
+    @Test(arguments: [false, true])
+    func `waiting processes run each occurrence once, and with retries each tries a failing one once`(retries: Bool)
+        async throws
+    {
+        try await JobDriver.run(members: 3) { job in
+            let (days, errorsCount) = (Mutex<[String]>([]), Mutex(0))
+            try await job.go(to: "03-03 12:00:00")
+            let loops = try (0..<3).map { number in
+                let machine = try job.cluster.process("m\(number)")
+                machine.setClockOffset(.seconds(5 * number - 5))
+                return machine.start { client in
+                    try await client.runEach("/job", on: daily, retries: retries) { _ in
+                        errorsCount.withLock { $0 += 1 }
+                    } _: { run in
+                        days.withLock { $0.append(String((run.occurrence ?? "").dropFirst(8).prefix(2))) }
+                        try await job.cluster.wait(.seconds(1))
+                        if run.occurrence == "2030-03-05T07:00" { throw JobDriver.Failure() }
+                    }
+                }
+            }
+            for day in 4...6 {
+                try await job.go(to: "03-0\(day) 06:59:55")
+                let leader = try await job.cluster.killLeader()
+                try await job.cluster.wait(.seconds(15))
+                leader.restart()
+            }
+            #expect(days.withLock { $0 } == (retries ? ["04", "05", "05", "05", "06"] : ["04", "05", "06"]))
+            #expect(errorsCount.withLock { $0 } == (retries ? 3 : 1))
+            loops[0].cancel()
+            #expect(await outcomeText { try await loops[0].value } == "cancelled")
+        }
+    }
+
+    @Test func `a loop ends with an error that will not pass`() async throws {
+        try await JobDriver.run { job in
+            let outcome = await outcomeText {
+                try await job.cluster.client.runEach("/job", on: RunCalendar(cron: "x")) { _ in }
+            }
+            #expect(outcome == "invalid_request")
+        }
+    }
+
+    @Test(arguments: [-1, 39])
+    func `by default, a run survives 45 s without a quorum, before or after its start`(outageStart: Int) async throws {
+        try await JobDriver.run(members: 3) { job in
+            func stop() { for member in job.cluster.members.prefix(2) { member.kill() } }
+            try await job.go(to: "03-04 07:00:00")
+            if outageStart < 0 { stop() }
+            let call = try job.cluster.process("a").start {
+                try await $0.withLock("/job", on: daily) { _ in try await job.cluster.wait(.seconds(60)) }
+            }
+            try await job.cluster.wait(.seconds(max(0, outageStart)))
+            stop()
+            try await job.cluster.wait(.seconds(45))
+            job.cluster.members[0].restart()
+            #expect(try await call.value != nil)
+            #expect(try await job.cluster.client.runs(of: "/job").map(\.result) == [.succeeded])
+        }
+    }
+
+    @Test func `a caller waits for the lock until its occurrence can no longer start`() async throws {
+        try await JobDriver.run { job in
+            let calendar = RunCalendar(cron: daily.cron, late: .seconds(60))
+            try job.cluster.process("other").start {
+                try await $0.withLock("/job") { _ in try await job.cluster.wait(.seconds(30)) }
+            }
+            try await job.cluster.wait(.seconds(1))
+            #expect(try await job.call(calendar, at: "03-04 07:00:50") == "skipped")
+            #expect(try (0..<1).contains(job.cluster.date.timeIntervalSince(JobDriver.date("03-04 07:01:00"))))
+            #expect(try await job.call(calendar, at: "03-05 07:00:00") == "03-05T07:00")
+            #expect(try await job.standing(at: "03-05 07:02:00") == "ok 1")
+        }
+    }
+
+    @Test func `a run that returns after it was cancelled is no success`() async throws {
+        try await JobDriver.run { job in
+            try await job.go(to: "03-04 07:00:00")
+            let call = try job.cluster.process("a").start {
+                try await $0.withLock("/job", on: daily) { _ in _ = try? await job.cluster.wait(.seconds(60)) }
+            }
+            try await job.cluster.wait(.seconds(1))
+            call.cancel()
+            #expect(await outcomeText { try await call.value } == "cancelled")
+            #expect(try await job.call(daily, at: "03-04 07:05:00", retries: true) == "03-04T07:00")
+        }
+    }
+}

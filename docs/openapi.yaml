@@ -1570,11 +1570,13 @@ paths:
     post:
       tags: [locks]
       operationId: startRun
-      summary: Start the run of the current period
+      summary: Start the run of the current occurrence or period
       description: |
-        If the period is due by the leader's clock, the lease gets the lock and a run is recorded. Only 201 is a start, and a
+        If a run is due by the leader's clock, the lease gets the lock and a run is recorded. Only 201 is a start, and a
         lease whose run is going on gets the same answer again. After `blocked`, wait for the lock with
-        `POST /v1/locks/{path}`, and ask again as its holder. The path has at most 256 bytes.
+        `POST /v1/locks/{path}`, and ask again as its holder. After `early`, release the lock if you have waited for it, sleep
+        for `wait_ms`, and ask again. If a period has started before `period_start_ms`, begin the work only then. The path has at
+        most 256 bytes.
       parameters: &scheduleWriting
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
@@ -1617,8 +1619,8 @@ paths:
         "408": {$ref: "#/components/responses/Timeout"}
         "409":
           description: |
-            `conflict`: `time_ms` is too far from the leader's clock, the latest run lies in the future, or the feature level is
-            too low.
+            `conflict`: `time_ms` is too far from the leader's clock, the latest run lies in the future, the records do not
+            allow `for`, or the feature level is too low.
           content:
             application/problem+json:
               schema: {$ref: "#/components/schemas/Problem"}
@@ -3620,10 +3622,28 @@ components:
     RunStartRequest:
       type: object
       additionalProperties: false
-      required: [lease, period]
+      description: Send either `cron` or `period`.
+      required: [lease]
       properties:
         lease: {type: string, pattern: "^[0-9a-fA-F]{16}$"}
-        period: {type: string, description: "`month`, or a duration from 1s to 31d, counted from Monday, 5 January 1970 in UTC."}
+        cron: {type: [string, "null"], description: "The five fields of a crontab, such as `0 7 * * 1-5`, or a name such as `@daily`."}
+        zone: {type: [string, "null"], description: "The time zone of `cron`, such as `Europe/London`. By default `UTC`."}
+        late:
+          type: [string, "null"]
+          description: |
+            With `cron`, how long after its time an occurrence may start and is not reported as late, from 1m to 366d. By default
+            it may start for 1h, and is late after 5m.
+        after_ms:
+          type: [integer, "null"]
+          minimum: 0
+          maximum: 281474976710656
+          description: With `cron`, start no occurrence at or before this time. A loop sends the `period_start_ms` of its last run.
+        for:
+          type: [string, "null"]
+          description: |
+            A past occurrence to start instead of the latest, such as `2026-03-04T07:00`, or a time in a past period. The records
+            must show that it has had no run or, with `retry`, no success.
+        period: {type: [string, "null"], description: "`month`, or a duration from 1s to 31d, counted from Monday, 5 January 1970 in UTC."}
         offset: {type: [string, "null"], description: "How much later each period begins, such as `3h` or `-2h`; shorter than the period."}
         retry: {type: [boolean, "null"], description: "Whether to start although the period has had runs, if none has succeeded."}
         time_ms:
@@ -3638,12 +3658,24 @@ components:
         path: {type: string}
         outcome:
           type: string
-          enum: [started, skipped, blocked]
-          description: "`skipped`: the period has had its run. `blocked`: it may need one, but another lease holds the lock."
+          enum: [started, skipped, blocked, early]
+          description: |
+            `skipped`: no run is due. `blocked`: one may be, but another lease holds the lock. `early`, only with `cron`: the
+            next occurrence is close.
         token: {type: integer, description: "The lock's fencing token, if the run has started."}
         time_ms: {type: integer, description: The leader's clock.}
-        period_start_ms: {type: integer}
-        period_end_ms: {type: integer}
+        period_start_ms: {type: integer, description: "The beginning of the period, or the time of the occurrence."}
+        period_end_ms: {type: integer, description: "The end of the period, or the time of the following occurrence."}
+        occurrence: {type: string, description: "The name of the occurrence, which is its local time."}
+        zone: {type: string}
+        wait_ms:
+          type: integer
+          description: With `cron` or `for`, the time until the next occurrence or, if blocked, for which this one can still start.
+        reason: {type: string, enum: [done, too_late], description: Why an occurrence is skipped.}
+        conflict:
+          type: boolean
+          const: true
+          description: The request has changed the schedule back to the one before, as two jobs on one lock do.
     RunFinishRequest:
       type: object
       additionalProperties: false
@@ -3659,6 +3691,7 @@ components:
       properties:
         token: {type: integer}
         period_start_ms: {type: integer}
+        occurrence: {type: string}
         started_ms: {type: integer, description: The leader's clock at the start.}
         result: {type: string, enum: [running, succeeded, failed, lost]}
         duration_ms: {type: integer, description: "From the start to the result, on the cluster clock."}
@@ -3669,13 +3702,39 @@ components:
       required: [path, period, offset, missed, runs]
       properties:
         path: {type: string}
-        period: {type: string}
+        period: {type: string, description: "`cron` for a calendar."}
         offset: {type: string}
-        missed: {type: integer, description: "The periods since the first run that ended without a success, by this member's clock."}
+        cron: {type: string}
+        zone: {type: string}
+        late: {type: string}
+        state:
+          type: string
+          enum: [ok, due, running, late, missed, failed, unknown]
+          description: What has become of a calendar's latest occurrence; `unknown` if this member lacks the zone.
+        missed: {type: integer, description: "The periods or occurrences that have passed without a success, by this member's clock."}
+        next:
+          type: array
+          description: A calendar's next five occurrences, or one in a list.
+          items: {$ref: "#/components/schemas/NextOccurrence"}
+        conflict: {$ref: "#/components/schemas/ScheduleConflict"}
         runs:
           type: array
-          description: Newest first.
+          description: Newest first. A calendar may have none yet.
           items: {$ref: "#/components/schemas/Run"}
+    NextOccurrence:
+      type: object
+      required: [occurrence, time, time_ms]
+      properties:
+        occurrence: {type: string}
+        time: {type: string, description: "RFC 3339, with the offset of the job's zone."}
+        time_ms: {type: integer}
+    ScheduleConflict:
+      type: object
+      description: Present for a day after the schedule was changed back to the one before.
+      required: [other, time_ms]
+      properties:
+        other: {type: string, description: "The other schedule, for people."}
+        time_ms: {type: integer}
     ScheduleList:
       type: object
       required: [revision, schedules]

@@ -91,6 +91,23 @@ tests:
         eval_time: 50m
         exp_samples:
           - {labels: '{alertname="ConcordScheduleMissed",lock="/dead"}', value: 1}
+  # /retried fails for a minute only, and /skewed is late only by the clock of member b.
+  - interval: 1m
+    input_series:
+      - {series: 'concord_schedule_failed{job="c",instance="a",lock="/failed"}', values: 0 1x9}
+      - {series: 'concord_schedule_failed{job="c",instance="a",lock="/retried"}', values: 0 0 0 1 1 0x5}
+      - {series: 'concord_schedule_late_seconds{job="c",instance="a",lock="/late"}', values: 0+60x10}
+      - {series: 'concord_schedule_late_seconds{job="c",instance="a",lock="/skewed"}', values: 0x10}
+      - {series: 'concord_schedule_late_seconds{job="c",instance="b",lock="/skewed"}', values: 0+60x10}
+      - {series: 'concord_schedule_conflicts{job="c",instance="a",lock="/shared"}', values: 0 0 1x8}
+      - {series: 'concord_schedule_conflicts{job="c",instance="a",lock="/mended"}', values: 7x10}
+    promql_expr_test:
+      - expr: count by (alertname, lock) (ALERTS{alertstate="firing"})
+        eval_time: 4m
+        exp_samples:
+          - {labels: '{alertname="ConcordScheduleFailed",lock="/failed"}', value: 1}
+          - {labels: '{alertname="ConcordScheduleLate",lock="/late"}', value: 1}
+          - {labels: '{alertname="ConcordScheduleConflict",lock="/shared"}', value: 1}
   - interval: 1m
     input_series:
       - {series: 'concord_raft_apply_stalled_seconds{job="c",instance="a"}', values: 0+60x5}

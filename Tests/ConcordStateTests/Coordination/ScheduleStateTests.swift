@@ -201,6 +201,13 @@ import Testing
         expectConsistent(job.state)
     }
 
+    @Test func `a job that starts within the wider margin loses no run when the level rises`() {
+        var job = Job()
+        job.run(at: 950, every: 1000)
+        _ = job.state.perform(.raiseFeatureLevel(6))
+        #expect([1950, 2950, 4000, 4950].map { job.run(at: $0, every: 1000) } == [true, true, true, false])
+    }
+
     @Test func `level 4 refuses a start, and stays as it was`() {
         var job = Job(level: 4)
         job.lease = job.state.grant()

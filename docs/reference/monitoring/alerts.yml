@@ -175,4 +175,22 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "A period of {{ $labels.lock }} has ended without a successful run. Run 'concord schedules show {{ $labels.lock }}'."
+          summary: "A run of {{ $labels.lock }} was due, and its time has passed without a success. Run 'concord schedules show {{ $labels.lock }}'."
+      - alert: ConcordScheduleFailed
+        # The wait lets a retry on another machine begin.
+        expr: min by (job, lock) (concord_schedule_failed) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The latest run of {{ $labels.lock }} has failed or is lost. Run 'concord schedules show {{ $labels.lock }}'."
+      - alert: ConcordScheduleLate
+        expr: min by (job, lock) (concord_schedule_late_seconds) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A run of {{ $labels.lock }} is overdue. Check cron on its machines, and who holds the lock."
+      - alert: ConcordScheduleConflict
+        expr: max by (job, lock) (delta(concord_schedule_conflicts[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.lock }} is asked for with two schedules, so one may never run. Run concord doctor."

@@ -65,14 +65,15 @@ extension StateMachine {
 
     private mutating func start(_ request: RunStart, _ change: ChangeContext) throws(RefusalError) -> RunAnswer {
         let old = try schedule(of: request.lock, askedBy: request.lease, change)
-        if let run = run(in: old, of: request.lease) { return answer(.runStarted, to: request, run) }
+        let level = old?.needsFirstMargin == true ? ScheduleLimits.featureLevel : featureLevel
+        if let run = run(in: old, of: request.lease) { return request.answer(.runStarted, level: level, run) }
         let (now, schedule) = (request.leaderTime, request.schedule)
         try checkClocks(
             leader: now, caller: request.callerTime, tolerance: schedule.tolerance,
-            reached: old?.reached, early: schedule.early(atLevel: featureLevel))
-        let period = schedule.period(startedAt: now, level: featureLevel)
+            reached: old?.reached, early: schedule.early(atLevel: level))
+        let period = schedule.period(startedAt: now, level: level)
         if let old, !old.isDue(period, retries: request.retries) {
-            var answer = answer(.runSkipped, to: request)
+            var answer = request.answer(.runSkipped, level: level)
             // Monitoring follows a new schedule even before its first run.
             guard old.timetable != .periods(schedule) else { return answer }
             var record = old
@@ -83,28 +84,17 @@ extension StateMachine {
             }
             return answer
         }
-        guard isFree(request.lock, for: request.lease) else { return answer(.runBlocked, to: request) }
+        guard isFree(request.lock, for: request.lease) else { return request.answer(.runBlocked, level: level) }
 
         let run = newRun(under: request.lock, request.lease, for: period.lowerBound, at: now, change)
         var record = old ?? ScheduleRecord(lock: request.lock, timetable: .periods(schedule), began: run.time)
         // Nothing tells when a schedule was changed, so a gap counts only as far as both schedules have missed it.
         var missed = record.missedBefore + (record.hasFailed ? 1 : 0)
         if case .periods(let before) = record.timetable { missed = record.missedCount(of: before, at: run.time) }
-        var answer = answer(.runStarted, to: request, run)
+        var answer = request.answer(.runStarted, level: level, run)
         answer.isConflict = record.change(to: .periods(schedule), at: now, keepsLedger: hasCalendars)
         record.advance(to: run, missed: Swift.min(missed, record.missedCount(of: schedule, at: run.time)))
         try begin(run, in: record, replacing: old, request.lease, change)
-        return answer
-    }
-
-    private func answer(_ status: OperationResult.Status, to request: RunStart, _ run: ScheduledRun? = nil) -> RunAnswer
-    {
-        var answer = RunAnswer(status, at: run?.startedAt ?? request.leaderTime)
-        answer.token = run.map { Int64(clamping: $0.token.rawValue) }
-        let period = request.schedule.period(startedAt: answer.time, level: featureLevel)
-        if period != request.schedule.period(startedAt: answer.time, level: ScheduleLimits.featureLevel) {
-            answer.period = period
-        }
         return answer
     }
 
@@ -203,5 +193,25 @@ extension StateMachine {
     private mutating func store(_ record: ScheduleRecord, _ change: ChangeContext) {
         tree.store(Body(key: ConsulSpace.schedule.stored(record.lock.bytes), value: record.value), change)
         revision = Revision(change.revision)
+    }
+}
+
+extension RunStart {
+    /// - Parameter level: the feature level whose early margin applies.
+    fileprivate func answer(_ status: OperationResult.Status, level: UInt16, _ run: ScheduledRun? = nil) -> RunAnswer {
+        var answer = RunAnswer(status, at: run?.startedAt ?? leaderTime)
+        answer.token = run.map { Int64(clamping: $0.token.rawValue) }
+        let period = schedule.period(startedAt: answer.time, level: level)
+        if period != schedule.period(startedAt: answer.time, level: ScheduleLimits.featureLevel) {
+            answer.period = period
+        }
+        return answer
+    }
+}
+
+extension ScheduleRecord {
+    /// Whether the latest run began earlier than level 6 allows. The narrower margin would skip that line's next call.
+    fileprivate var needsFirstMargin: Bool {
+        latestRun.map { $0.periodStart - $0.startedAt > ScheduleLimits.earlyMillisecondsMax } ?? false
     }
 }

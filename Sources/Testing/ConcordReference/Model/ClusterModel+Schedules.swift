@@ -115,7 +115,8 @@ extension ClusterModel {
         guard body["cron"] == nil else { return try startOccurrence(request) }
         let line = ScheduledJob.Line(period: body["period"]?.string ?? "", offset: body["offset"]?.string ?? "0s")
         let (named, retries) = (ModelCalendar.time(body["for"]), body["retry"]?.isTrue == true)
-        let early = named == nil ? min(line.length / 10, featureLevel >= 6 ? 45_000 : 60_000) : 0
+        let isWide = featureLevel < 6 || schedules[path]?.latestRun.map { $0.periodStart - $0.startedAt } ?? 0 > 45_000
+        let early = named == nil ? min(line.length / 10, isWide ? 60_000 : 45_000) : 0
         func reply(_ outcome: String, at time: Int, _ start: Int, _ more: JSON = [:]) -> ModelReply {
             let times: JSON = ["time_ms": time, "period_start_ms": start, "period_end_ms": start + line.length]
             return ModelReply(outcome == "started" ? 201 : 200, times + ["path": path, "outcome": outcome] + more)

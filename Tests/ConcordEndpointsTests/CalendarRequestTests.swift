@@ -15,6 +15,7 @@ import Testing
         (#""cron":"@daily","after_ms":-1"#, "after_ms"),
         (#""cron":"@daily","for":"2030-01-01","after_ms":1"#, "after_ms"),
         (#""cron":"@daily","time_ms":281474976710656"#, "no more occurrences"),
+        (#""cron":"0 0 * 2 1#5""#, "every four years"),
         (#""period":"1d","for":"yesterday""#, "yesterday"),
     ])
     func `a request that makes no sense is refused with its cause`(members: String, words: String) throws {

@@ -16,7 +16,14 @@ import Testing
             #expect(try await job.call(monthly, at: "04-01 00:00:01") == "skipped")
             #expect(try await job.standing(at: "04-30 22:59:00") == "ok 0")
             let next = try await job.cluster.client.schedule(of: "/job")?.next
-            #expect(try next?.count == 5 && next?.first == JobDriver.date("04-30 23:00:00"))
+            let may = try JobDriver.date("04-30 23:00:00")
+            #expect(next?.count == 5 && next?.first == may)
+        }
+    }
+
+    @Test func `a job for leap days is accepted`() async throws {
+        try await JobDriver.run { job throws in
+            #expect(try await job.call(RunCalendar(cron: "0 0 29 2 *"), at: "03-01 00:00:00") == "skipped")
         }
     }
 
@@ -68,7 +75,7 @@ import Testing
     }
 
     @Test func `a first call that is too late makes the job known`() async throws {
-        try await JobDriver.run { job in
+        try await JobDriver.run { job throws in
             #expect(try await job.call(daily, at: "03-04 12:00:00") == "skipped")
             #expect(try await job.standing(at: "03-05 06:00:00") == "ok 0")
             #expect(try await job.standing(at: "03-05 07:10:00") == "late 0 schedule_late")
@@ -229,7 +236,7 @@ import Testing
     // MARK: Periods
 
     @Test func `a call a minute before midnight counts for its own day, and an earlier one waits`() async throws {
-        try await JobDriver.run { job in
+        try await JobDriver.run { job throws in
             #expect(try await job.call(.day, at: "03-04 23:58:58") == "03-04T00:00")
             #expect(try await job.call(.day, at: "03-04 23:59:02") == "skipped")
             #expect(try await job.call(.day, at: "03-04 23:59:40") == "03-05T00:00")
@@ -251,6 +258,8 @@ import Testing
         (RunCalendar(cron: "@daily", late: .seconds(59)), "late"),
     ])
     func `a mistake in a calendar is named`(calendar: RunCalendar, word: String) async throws {
-        try await JobDriver.run { job in #expect(try await job.call(calendar, at: "03-04 00:00:00").contains(word)) }
+        try await JobDriver.run { job throws in
+            #expect(try await job.call(calendar, at: "03-04 00:00:00").contains(word))
+        }
     }
 }

@@ -13,7 +13,8 @@ import Testing
         async throws
     {
         try await JobDriver.run(members: 3) { job in
-            let (days, errorsCount) = (Mutex<[String]>([]), Mutex(0))
+            let days = Mutex<[String]>([])
+            let errorsCount = Mutex(0)
             try await job.go(to: "03-03 12:00:00")
             let loops = try (0..<3).map { number in
                 let machine = try job.cluster.process("m\(number)")

@@ -4,6 +4,8 @@ package import ConcordHTTP
 package enum EndpointLimits {
     /// The timeout for requests that do not specify one.
     package static let timeoutMillisecondsDefault: UInt64 = 5000
+    /// The time from one leap day to the next. Every scrape searches each calendar as far as its next occurrence.
+    static let calendarGapMillisecondsMax: Int64 = 1462 * 86_400_000
     /// The coming occurrences that a schedule shows: a week of a weekday job.
     static let nextTimesCount = 5
     /// A transaction and a registration of these sizes take some milliseconds to parse.

@@ -38,6 +38,10 @@ extension OccurrenceStart {
         guard let excerpt = occurrence.map(schedule.excerpt(of:)) ?? schedule.excerpt(around: time) else {
             throw Problem(.invalidRequest, "the calendar has no more occurrences; check the clocks")
         }
+        let gaps = zip(excerpt.occurrences, excerpt.occurrences.dropFirst()).map { $1.time - $0.time }
+        guard gaps.allSatisfy({ $0 <= EndpointLimits.calendarGapMillisecondsMax }) else {
+            throw Problem(.invalidRequest, "a calendar must have an occurrence at least every four years")
+        }
         self.excerpt = excerpt
     }
 

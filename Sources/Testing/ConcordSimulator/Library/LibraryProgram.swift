@@ -98,8 +98,8 @@ struct LibraryProgram: Sendable {
     private func runJob(byCalendar: Bool, retries: Bool, ttl: Duration) async throws {
         struct JobFailure: Error {}
         let path = (byCalendar ? "/calendar" : "/periods") + (retries ? "/retried" : "/once")
-        func job(_ run: ConcordRun) async throws -> String {
-            let name = "\(path) for \(run.occurrence ?? "\(run.period.start.timeIntervalSince1970)")"
+        func job(_ run: ConcordRun) async throws -> sending String {
+            let name = "\(path) for \(run.occurrence ?? "\(run.period)")"
             ledger.update { ledger in
                 ledger.beginRun(name, retries: retries)
                 if byCalendar { ledger.reached.insert(.libraryOccurrenceRan) }

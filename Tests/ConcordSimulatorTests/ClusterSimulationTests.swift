@@ -52,7 +52,7 @@ import Testing
         reduction.without = Set(FaultClass.allCases)
         let result = SeedResult.run(SimulationPlan(seed: seed).reduced(by: reduction))
         #expect(result.problems.isEmpty)
-        for occurrence in [Occurrence.kills, .powerCuts, .diskErrors, .wipes, .pauses] {
+        for occurrence in [CountedEvent.kills, .powerCuts, .diskErrors, .wipes, .pauses] {
             #expect(result.coverage[occurrence] == 0)
         }
     }

@@ -30,10 +30,11 @@ import Testing
         }
         #expect(counts == [1, 1, 1])
         #expect(runs.map { $0.periodStart.timeIntervalSince1970 - 1_893_456_000 } == [60, 40, 20])
-        #expect(
-            runs.allSatisfy {
-                $0.result == .succeeded && (2000..<2200).contains(($0.duration ?? .zero) / .milliseconds(1))
-            })
+        #expect(runs.allSatisfy { $0.result == .succeeded })
+        // The early run has waited for its period.
+        for (run, seconds) in zip(runs, [2.0, 2.9, 2.0]) {
+            #expect((seconds..<seconds + 0.2).contains((run.duration ?? .zero) / .seconds(1)))
+        }
     }
 
     @Test(arguments: [false, true])

@@ -88,7 +88,7 @@ struct Swarm {
 
     private func print(_ summary: SwarmSummary, _ usage: SpentTime) {
         var table = "\n"
-        for occurrence in Occurrence.allCases {
+        for occurrence in CountedEvent.allCases {
             let percent = 100 * summary.coverage[occurrence] / max(1, summary.seeds)
             table += "\(String(repeating: " ", count: percent < 10 ? 2 : percent < 100 ? 1 : 0))\(percent) % of seeds: "
             table += "\(occurrence.rawValue)\n"

@@ -84,8 +84,8 @@ import Testing
     @Test func `a job by calendar runs in a state that has no room for another key`() {
         var state = state()
         let lease = state.grant()
-        _ = state.set(.stateNodesMax, 64)
-        for number in 0..<64 { state.write("/k\(number)") }
+        _ = state.set(.stateNodesMax, 1024)
+        for number in 0..<1024 { state.write("/k\(number)") }
         #expect(state.write("/more").code == .noSpace)
         #expect(answer(state.perform(start(lease, inHour: 10)))?.status == .runStarted)
     }

@@ -195,17 +195,17 @@ import Testing
     @Test(arguments: [5, 6] as [UInt16])
     func `level 6 narrows the early margin, and only it notes a change of the schedule`(level: UInt16) {
         var job = Job(level: level)
-        #expect([1000, 1950].map { job.run(at: $0, every: 1000) } == [true, level == 5])
-        job.run(at: 1951, every: 2000)
+        #expect([600, 1550].map { job.run(at: $0, every: 1000) } == [true, level == 5])
+        job.run(at: 1551, every: 2000)
         #expect((job.record?.ledger != nil) == (level == 6))
         expectConsistent(job.state)
     }
 
     @Test func `a job that starts within the wider margin loses no run when the level rises`() {
         var job = Job()
-        job.run(at: 950, every: 1000)
+        job.run(at: 550, every: 1000)
         _ = job.state.perform(.raiseFeatureLevel(6))
-        #expect([1950, 2950, 4000, 4950].map { job.run(at: $0, every: 1000) } == [true, true, true, false])
+        #expect([1550, 2550, 3600, 4550].map { job.run(at: $0, every: 1000) } == [true, true, true, false])
     }
 
     @Test func `level 4 refuses a start, and stays as it was`() {

@@ -61,7 +61,7 @@ import Testing
             test "$(TZ=Asia/Kolkata date -d "$time" +%FT%R)" = "$name"; echo $? $(wc -c <errors)
             daily --for "$name" /job -- echo again 2>errors; echo $? $(grep -c 'has started before' errors)
             concord schedules show /job | grep -cE "in Asia/Kolkata, up to 20h late; state: ok|^next: .*:00:00.05:30|^$name .*succeeded"
-            daily --late 1h /other -- echo late; echo $?
+            concord lock --cron "0 $hour * * *" --zone Asia/Kolkata /other -- echo late; echo $?
             concord schedules list /other | grep -cE "in Asia/Kolkata +0 +- "
             """)
         #expect(lines == ["0", "1", "0 124 124", "0 0", "125 1", "3", "124", "1"])

@@ -38,10 +38,6 @@ extension RequestGenerator {
         switch below(20) {
         case 0..<9:
             request.method = "POST"
-            guard conditions.hasOldMembers || chance(55) else {
-                request.document = occurrenceRequest()
-                break
-            }
             let wait = maybe(65, pick(["0s", "\(50 + below(700))ms", "\(50 + below(700))ms", "1h"]))
             request.document =
                 ["lease": lease(), "wait": wait]
@@ -71,6 +67,10 @@ extension RequestGenerator {
         switch below(20) {
         case 0..<9:
             request.method = "POST"
+            guard conditions.hasOldMembers || chance(55) else {
+                request.document = occurrenceRequest()
+                break
+            }
             // The members' clocks begin at the first of these times.
             request.document = [
                 "lease": lease(), "period": pick(["1s", "1s", "1s", "2s", "1h"]),

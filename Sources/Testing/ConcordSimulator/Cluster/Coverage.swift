@@ -1,5 +1,5 @@
 /// An event counted for coverage. Each must occur in at least 5 % of the seeds to count as tested.
-package enum Occurrence: String, CaseIterable, Sendable {
+package enum CountedEvent: String, CaseIterable, Sendable {
     case electionsAfterTheFirst = "elections after the first"
     case lostMessages = "lost messages"
     case doubledMessages = "duplicated messages"
@@ -157,14 +157,14 @@ package enum Sometimes: String, CaseIterable, Sendable {
 
 /// Coverage counters for one run or for many.
 package struct Coverage: Equatable, Sendable {
-    package private(set) var occurrences = Array(repeating: 0, count: Occurrence.allCases.count)
+    package private(set) var occurrences = Array(repeating: 0, count: CountedEvent.allCases.count)
     package private(set) var marks = Array(repeating: 0, count: Sometimes.allCases.count)
     /// The number of runs added.
     package private(set) var runs = 0
 
     package init() {}
 
-    mutating func count(_ occurrence: Occurrence, _ number: Int = 1) {
+    mutating func count(_ occurrence: CountedEvent, _ number: Int = 1) {
         guard let position = Coverage.position(of: occurrence) else { return }
         occurrences[position] += number
     }
@@ -174,7 +174,7 @@ package struct Coverage: Equatable, Sendable {
         marks[position] += 1
     }
 
-    package subscript(occurrence: Occurrence) -> Int {
+    package subscript(occurrence: CountedEvent) -> Int {
         Coverage.position(of: occurrence).map { occurrences[$0] } ?? 0
     }
 
@@ -182,12 +182,12 @@ package struct Coverage: Equatable, Sendable {
         Sometimes.allCases.firstIndex(of: mark).map { marks[$0] } ?? 0
     }
 
-    private static func position(of occurrence: Occurrence) -> Int? {
+    private static func position(of occurrence: CountedEvent) -> Int? {
         positions[occurrence]
     }
 
     private static let positions = Dictionary(
-        uniqueKeysWithValues: Occurrence.allCases.enumerated().map { ($1, $0) })
+        uniqueKeysWithValues: CountedEvent.allCases.enumerated().map { ($1, $0) })
 
     /// Adds a run. Each counter grows by one if the run had that event at least once.
     package mutating func add(run: Coverage) {
@@ -204,7 +204,7 @@ package struct Coverage: Equatable, Sendable {
 
     /// Descriptions of the events that occurred in too few runs.
     package var gaps: [String] {
-        let rare = Occurrence.allCases.filter { self[$0] * 20 < runs }.map {
+        let rare = CountedEvent.allCases.filter { self[$0] * 20 < runs }.map {
             "\($0.rawValue): in \(self[$0]) of \(runs) seeds, but 5 % are required"
         }
         return rare + gaps(among: SeedKind.tree.situations)

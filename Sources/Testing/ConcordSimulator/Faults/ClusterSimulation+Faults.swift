@@ -99,7 +99,7 @@ extension ClusterSimulation {
         events.schedule(.perform(.stopping(member, process: member.process)), at: now + faultRandom.below(5000))
     }
 
-    private func counted(_ occurrence: Occurrence, _ body: () -> Void) {
+    private func counted(_ occurrence: CountedEvent, _ body: () -> Void) {
         coverage.count(occurrence)
         body()
     }
@@ -148,7 +148,7 @@ extension ClusterSimulation {
         cut(parted, .isolations, &random)
     }
 
-    private func cut(_ links: [(from: Int, to: Int)], _ kind: Occurrence, _ random: inout SeededRandom) {
+    private func cut(_ links: [(from: Int, to: Int)], _ kind: CountedEvent, _ random: inout SeededRandom) {
         guard !links.isEmpty else { return }
         coverage.count(kind)
         for (from, to) in links { network.cut(from: from, to: to) }

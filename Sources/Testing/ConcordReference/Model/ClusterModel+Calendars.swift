@@ -42,7 +42,8 @@ extension ScheduledJob {
 
     fileprivate func mayRetry(_ time: Int, in calendar: ModelCalendar) -> Bool {
         guard latestRun?.hasSucceeded == false, !isNew(time, in: calendar) else { return false }
-        return time == reached || inherited != nil && isNew(calendar.next(after: time), in: calendar)
+        return time == reached || ModelCalendar.name(time) == reachedName
+            || inherited != nil && isNew(calendar.next(after: time), in: calendar)
     }
 }
 

@@ -48,6 +48,8 @@ struct ScheduledJob {
     var horizon: Int?
     /// The period of the latest run, after a change to a calendar.
     var inherited: Range<Int>?
+    /// The occurrence of the latest run, unless the job has had periods since.
+    var reachedName: String?
 
     var reached: Int { runs.map(\.time).max() ?? -1 }
     var latestRun: Run? { runs.first { !$0.isMakeUp } }
@@ -65,7 +67,10 @@ struct ScheduledJob {
         conflictAt = new == previous ? now : nil
         previous = line
         line = new
-        if new.cron == nil { late = nil }
+        if new.cron == nil {
+            late = nil
+            reachedName = nil
+        }
         return conflictAt != nil
     }
 
@@ -190,7 +195,10 @@ extension ClusterModel {
         complete(&run)
         var job = job
         if job.runs.count >= 20 { job.horizon = job.horizon.map { [job] in max($0, job.runs[19].time) } }
-        if !run.isMakeUp { job.inherited = nil }
+        if !run.isMakeUp {
+            job.inherited = nil
+            job.reachedName = run.occurrence
+        }
         job.runs.insert(run, at: 0)
         schedules[path] = job
         commit()

@@ -2,7 +2,7 @@
 package enum ScheduleOperation: Equatable, Sendable {
     /// If the period is due, gives the lock to the lease and records a run.
     case start(RunStart)
-    /// The same for an occurrence of a calendar, or for a named time. See docs/internals/decisions/0070.
+    /// The same for an occurrence of a calendar, or for a named time. See docs/internals/decisions/0064.
     case startOccurrence(OccurrenceStart)
     /// Records the result of the latest run, whose lease must still hold the lock.
     case finish(RunFinish)

@@ -1,7 +1,7 @@
 import ConcordModel
 
 // Runs for the occurrences of a calendar, and for named times. Every occurrence comes from the command, so no member
-// consults its zone database here. See docs/internals/decisions/0070.
+// consults its zone database here. See docs/internals/decisions/0064.
 
 /// An occurrence of an excerpt, which has the following one too.
 private struct ExcerptEntry {

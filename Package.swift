@@ -53,7 +53,7 @@ let hotModules = [
 let folders = [
     "Core": [
         "ConcordBytes", "ConcordModel", "ConcordRaft", "ConcordState", "ConcordStorage", "ConcordReplica",
-        "ConcordBackup", "CConcordChecksum",
+        "ConcordBackup", "ConcordCalendar", "CConcordChecksum",
     ],
     "Protocols": [
         "ConcordGateway", "ConcordHTTP", "ConcordAPI", "ConcordEndpoints", "ConcordConsole", "ConcordDNS",
@@ -171,6 +171,7 @@ let package = Package(
         cModule("CConcordTasks"),
         cModule("CConcordChecksum"),
         module("ConcordBytes", ["CConcordChecksum"]),
+        module("ConcordCalendar"),
         module("ConcordModel", ["ConcordBytes"]),
         module("ConcordAPI", ["ConcordModel", "ConcordBytes"]),
         module("ConcordRaft", ["ConcordBytes"]),
@@ -186,7 +187,7 @@ let package = Package(
             "ConcordGateway",
             [
                 "ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordState", "ConcordRaft", "ConcordModel",
-                "ConcordBytes",
+                "ConcordBytes", "ConcordCalendar",
             ]),
         module("ConcordHTTP", ["ConcordBytes"]),
         module("ConcordHTTP2", ["CConcordHTTP2", "ConcordBytes"]),
@@ -218,13 +219,13 @@ let package = Package(
             "ConcordFrontEnds",
             ["ConcordEndpoints", "ConcordEtcd", "ConcordZooKeeper", "ConcordConsul", "ConcordGateway"]),
         module("ConcordConsole"),
-        module("ConcordLinux", ["CConcordLinux", "ConcordBytes"]),
+        module("ConcordLinux", ["CConcordLinux", "ConcordCalendar", "ConcordBytes"]),
         module("ConcordProbe", ["ConcordHTTP2", "ConcordLinux", "ConcordAPI", "ConcordModel", "ConcordBytes"]),
         module(
             "ConcordEndpoints",
             [
                 "ConcordGateway", "ConcordAPI", "ConcordHTTP", "ConcordBackup", "ConcordReplica", "ConcordState",
-                "ConcordModel", "ConcordBytes", "ConcordConsole",
+                "ConcordModel", "ConcordBytes", "ConcordConsole", "ConcordCalendar",
             ]),
         module(
             "ConcordDrivers",
@@ -245,6 +246,7 @@ let package = Package(
                 "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes",
                 "ConcordCommandLine", "ConcordDNS", "ConcordZooKeeper", "ConcordGateway", "ConcordProbe",
                 "CConcordOpenAPI", "ConcordEtcd", "ConcordConsul", "ConcordAgent", "ConcordFrontEnds",
+                "ConcordCalendar",
             ]),
         module(
             "ConcordClient",
@@ -259,6 +261,7 @@ let package = Package(
             [
                 "ConcordClient", "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordStorage",
                 "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes", "CConcordTasks", "ConcordGateway",
+                "ConcordCalendar",
             ]),
         // It does not use this dependency, but would otherwise be built first and delay the longest chain of modules.
         module("ConcordCommandLine", ["ConcordBytes"]),
@@ -329,6 +332,7 @@ let package = Package(
 
         tests("RepositoryTests", ["ConcordEndpoints", "ConcordHTTP"]),
         tests("ConcordBytesTests", ["ConcordBytes"]),
+        optimizedTests("ConcordCalendarTests", ["ConcordCalendar", "ConcordLinux", "ConcordBytes"]),
         tests("ConcordModelTests", ["ConcordModel", "ConcordBytes"]),
         tests("ConcordAPITests", ["ConcordAPI", "ConcordModel", "ConcordBytes"]),
         optimizedTests("ConcordRaftTests", ["ConcordRaft", "ConcordBytes"]),

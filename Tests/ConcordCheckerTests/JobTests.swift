@@ -18,13 +18,14 @@ import Testing
         /// By default a job's number is also its holder and its token.
         mutating func job(
             _ number: Int, on lock: String = "/x", writes: [Int], refused: [Int] = [], token: Int? = nil,
-            cluster: String? = "a", limit: Int = 1, holder: Int? = nil
+            cluster: String? = "a", limit: Int = 1, holder: Int? = nil, checks: Bool = false
         ) {
             var fields: [HistoryValue: HistoryValue] = [:]
             let numbers = ["job": number, "holder": holder ?? number, "limit": limit, "ttl_ms": 3000, "route": 0]
             for (name, value) in numbers { fields[.text(name)] = .int(Int64(value)) }
             fields[.text("token")] = limit == 1 ? .int(Int64(token ?? number)) : nil
             fields[.text("cluster")] = cluster.map { .text($0) }
+            fields[.text("checks")] = checks ? .bool(true) : nil
             fields[.text("shape")] = .text("timeout")
             fields[.text("command")] = .text("run \(number)")
             let times = writes + refused
@@ -64,6 +65,27 @@ import Testing
         }
 
         var isOverlap: Bool { explanation.contains("worked at once") }
+    }
+
+    @Test(arguments: [(7000, 0, 8500, true), (7001, 0, 8500, false), (7001, 1, 8500, true), (7001, 0, 7000, true)])
+    func `a holder that is cut off stops within its TTL, even if nobody follows it`(
+        last: Int, route: Int, mended: Int, isValid: Bool
+    ) {
+        var story = Story()
+        story.job(1, writes: [3500, last])
+        story.job(2, writes: [9000, 9100])
+        story.note("cut", ["route": .int(Int64(route))], 4000...mended)
+        #expect(story.explanation.contains(isValid ? "valid" : "was cut off at 4.000 s, so its lease could end at 7.000 s"))
+        #expect(JobChecker.coverage(story.lines.operations)?.cutOff == (route == 0 && mended > 7000 ? 1 : 0))
+    }
+
+    @Test(arguments: [(false, 5100, true), (true, 5100, false), (true, 1000, true)])
+    func `a freeze excuses no write that passed a check after it`(checks: Bool, last: Int, isValid: Bool) {
+        var story = Story()
+        story.job(1, writes: [0], refused: [last], checks: checks)
+        story.job(2, writes: [4100, 9000])
+        story.note("strike", ["name": .text("freeze"), "holder": .int(1)], 990...5000)
+        #expect(isValid ? story.verdict == .valid : story.isOverlap)
     }
 
     @Test func `jobs one after the other are valid`() {

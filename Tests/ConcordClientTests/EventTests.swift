@@ -61,6 +61,47 @@ import Testing
         #expect(!log.kinds.contains(.leaseLost))
     }
 
+    @Test(arguments: [2, 3]) func `a long outage gives a few events, which name the members`(dead: Int) async throws {
+        let endpoints = try await VirtualCluster.run(seed: 1) { cluster in
+            let process = try cluster.process("a", options: log.options)
+            process.start { client in for try await _ in client.watch("/k") {} }
+            process.start { client in for try await _ in client.instances(of: "web") {} }
+            for number in 0..<20 {
+                process.start { client in
+                    try await client.withLock("/x\(number)", ttl: .seconds(90)) { _ in
+                        try await cluster.wait(.seconds(200))
+                    }
+                }
+            }
+            try await cluster.wait(.seconds(10))
+            for member in cluster.members.prefix(dead) { member.kill() }
+            process.start { client in while !Task.isCancelled { _ = try? await client.put("/k", "1") ; try await cluster.wait(.seconds(1)) } }
+            try await cluster.wait(.seconds(40))
+            #expect(log.kinds.count { $0 == .clusterUnavailable } == 1 && !log.kinds.contains(.clusterAvailable))
+            for member in cluster.members.prefix(dead) { member.restart() }
+            try await cluster.wait(.seconds(20))
+            return process.client.endpoints.map(\.description)
+        }
+        let outages = log.events.filter { [.clusterUnavailable, .clusterAvailable].contains($0.kind) }
+        try #require(outages.map(\.kind) == [.clusterUnavailable, .clusterAvailable])
+        #expect(endpoints.allSatisfy { outages[0].message.contains($0) })
+        #expect(outages[1].metadata["seconds"].flatMap { Int($0) }.map((35...45).contains) == true)
+        #expect(log.events.count <= 20, "\(log.events)")
+        #expect(log.events.allSatisfy { event in event.metadata["endpoint"].map { event.message.contains($0) } == true })
+    }
+
+    @Test func `a client that only watches learns of the end of an outage`() async throws {
+        try await VirtualCluster.run(seed: 1, members: 1) { cluster in
+            try cluster.process("a", options: log.options).start { client in for try await _ in client.watch("/k") {} }
+            try await cluster.wait(.seconds(5))
+            cluster.members[0].kill()
+            try await cluster.wait(.seconds(40))
+            cluster.members[0].restart()
+            try await cluster.wait(.seconds(30))
+        }
+        #expect(log.kinds == [.retry, .clusterUnavailable, .clusterAvailable])
+    }
+
     @Test func `a lost lock is reported once, with its path and cause`() async throws {
         try await VirtualCluster.run(seed: 1, members: 1) { cluster in
             let client = try cluster.process("a", options: log.options).client

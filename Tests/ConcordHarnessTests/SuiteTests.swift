@@ -3,6 +3,10 @@ import ConcordHarness
 import Testing
 
 @Suite struct SuiteTests {
+    private static let libraryWorkloads = ["lock", "election", "register", "watch", "service"].map { "library-\($0)" }
+    private static let libraryFaults = ["library-kill", "library-pause", "library-cut", "lost-answers"]
+    private static let ofLibraries = libraryWorkloads + libraryFaults
+
     private func parse(_ line: String) throws -> ParsedArguments {
         guard case .run(let parsed) = JepsenDeclaration.program.parse(line.split(separator: " ").map(String.init))
         else {
@@ -13,7 +17,7 @@ import Testing
 
     @Test func `the full suite has every workload and fault, and the quick one all but the lengthy`() throws {
         let rows = ListCommand(try parse("list")).run().output.split(separator: "\n").filter { !$0.hasPrefix("-") }
-        let listed = Set(rows.map { String($0.prefix { $0 != " " }) })
+        let listed = Set(rows.map { String($0.prefix { $0 != " " }) }).subtracting(Self.ofLibraries)
         let quick = SuitePlan.runs(of: "quick", seed: 1).flatMap { $0.nemeses + [$0.workload] }
         // This one picks among other faults.
         let picking = "clock"
@@ -26,6 +30,29 @@ import Testing
         #expect(Set(singles.flatMap { $0.nemeses + [$0.workload] }) == listed)
         let counts = Dictionary(grouping: singles, by: \.workload).mapValues(\.count)
         #expect(counts.values.allSatisfy { $0 >= 2 } && counts["jobs"] == 16 && singles.count == 82)
+    }
+
+    @Test func `each workload of a library meets every fault of its programs and of the members`() throws {
+        #expect(SuitePlan.libraryRuns(of: "quick", seed: 1).map(\.workload) == Self.libraryWorkloads)
+        let full = Dictionary(grouping: SuitePlan.libraryRuns(of: "full", seed: 1), by: \.workload)
+        for workload in Self.libraryWorkloads {
+            let faults = Set(full[workload, default: []].flatMap(\.nemeses))
+            #expect(faults.isSuperset(of: Self.libraryFaults + ["kill", "pause", "partition"]), "\(workload)")
+        }
+        let lines = SuiteCommand(try parse("suite full --library swift --dry-run")).run().output.split(separator: "\n")
+        #expect(lines.count == full.values.joined().count && lines.allSatisfy { $0.contains("--library swift") })
+    }
+
+    @Test(arguments: [
+        ("--workload lock --library swift", "--library needs one of the workloads library-lock"),
+        ("--workload jobs --nemesis lost-answers", "the fault 'lost-answers' needs one of the workloads"),
+        ("--workload library-watch --nemesis release", "needs the workload 'jobs'"),
+        ("--workload library-lock --nemesis rebuild", "needs the workload 'jobs'"),
+        ("--workload library-lock --library rust", "--library rust is not one of swift, python"),
+    ])
+    func `a library, a workload and a fault that do not fit are refused`(flags: String, message: String) throws {
+        let outcome = RunCommand(try parse("run \(flags)")).run()
+        #expect(outcome.code == .usage && outcome.error.contains(message), "\(outcome.error)")
     }
 
     @Test func `the seed decides the forty different pairs`() {

@@ -6,6 +6,7 @@ import re
 HERE = pathlib.Path(__file__).resolve().parent
 REPOSITORY = HERE.parent.parent
 FIELDS = {"rows", "file", "breaks", "was", "now"}
+LIBRARY_FIELDS = FIELDS - {"rows"} | {"run", "shows"}
 
 
 class Bug:
@@ -44,10 +45,11 @@ def spaced(text):
     return "".join(re.escape(word) + r"\s*" for word in re.findall(r"\w+|[^\w\s]", text or ""))
 
 
-def read():
-    """All bugs, in the order of their numbers."""
+def read(library=None):
+    """All bugs of the simulator and the servers, or those of one client library, in the order of their numbers."""
     bugs = {}
-    for path in sorted(HERE.glob("*.bugs")):
+    fields = LIBRARY_FIELDS if library else FIELDS
+    for path in [HERE / "Libraries" / f"{library}.bugs"] if library else sorted(HERE.glob("*.bugs")):
         bug, field = None, None
         for line in path.read_text().splitlines():
             head = re.fullmatch(r"\[(\d+)\] (\S+)", line)
@@ -57,7 +59,7 @@ def read():
                 if bug.number in bugs or bug.number == 0:
                     raise SystemExit(f"{path.name}: the number {bug.number} is taken")
                 bugs[bug.number] = bug
-            elif named and bug and named.group(1) in FIELDS - bug.fields.keys():
+            elif named and bug and named.group(1) in fields - bug.fields.keys():
                 field = named.group(1)
                 bug.fields[field] = (named.group(2) or "").strip()
             elif line.startswith(" ") and bug and field:
@@ -65,6 +67,6 @@ def read():
             elif line and not line.startswith("#"):
                 raise SystemExit(f"{path.name}: cannot read the line: {line}")
     for bug in bugs.values():
-        if missing := FIELDS - bug.fields.keys():
+        if missing := fields - bug.fields.keys():
             raise SystemExit(f"{bug}: has no {', '.join(sorted(missing))}")
     return [bugs[number] for number in sorted(bugs)]

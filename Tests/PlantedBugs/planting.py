@@ -37,9 +37,33 @@ private func reach(_ number: Int) -> Bool {
 """
 
 
-def copy(directory, changed):
-    """Brings the copy up to date. `changed` has the text of the files with bugs, whose line numbers are kept."""
-    changed = {SWITCH: SWITCH_TEXT, **{file: importing_switch(text) for file, text in changed.items()}}
+def planted(chosen):
+    """Returns the new text of every Swift file that one of the bugs changes."""
+    edits = {}
+    for bug in chosen:
+        span = bug.place((bugs.REPOSITORY / bug.file).read_text())
+        edits.setdefault(bug.file, {}).setdefault(span, []).append(bug)
+    changed = {}
+    for file, places in edits.items():
+        text = (bugs.REPOSITORY / file).read_text()
+        begun = len(text)
+        for (start, end), here in sorted(places.items(), reverse=True):
+            if end > begun:
+                raise SystemExit(f"{here[0]}: its location overlaps another bug's")
+            begun, part = start, text[start:end]
+            for bug in here:
+                part = bug.replacement(part)
+            text = text[:start] + part + text[end:]
+        changed[file] = text
+    return changed
+
+
+def copy(directory, changed, switch=SWITCH):
+    """Brings the copy up to date. `changed` has the text of the files with bugs, whose line numbers are kept. If they
+    are all in one module, `switch` can be a file of that module."""
+    if switch == SWITCH:
+        changed = {file: importing_switch(text) for file, text in changed.items()}
+    changed = {switch: SWITCH_TEXT, **changed}
     listed = subprocess.run(
         ["git", "ls-files", "-z"], cwd=bugs.REPOSITORY, capture_output=True, text=True, check=True)
     kept = {file for file in listed.stdout.split("\0") if file} | changed.keys()
@@ -53,7 +77,7 @@ def copy(directory, changed):
         if not target.exists() or target.read_bytes() != content:
             target.parent.mkdir(parents=True, exist_ok=True)
             target.write_bytes(content)
-            target.chmod(0o644 if file == SWITCH else source.stat().st_mode)
+            target.chmod(0o644 if file == switch else source.stat().st_mode)
 
 
 def importing_switch(text):

@@ -6,7 +6,8 @@ import Testing
         let files = Repository.paths.filter { $0.hasSuffix(".bugs") }
         let bugs = files.flatMap { PlantedBugTests.bugs(path: $0, text: Repository.text(of: $0)) }
         #expect(bugs.count >= 40)
-        #expect(Set(bugs.map(\.number)).count == bugs.count, "two planted bugs have the same number")
+        let numbers = bugs.map { ($0.isInLibrary ? $0.path : "") + $0.number }
+        #expect(Set(numbers).count == bugs.count, "two planted bugs have the same number")
         expectNone(bugs.flatMap { PlantedBugTests.findings($0, text: Repository.text(of: $0.fields["file"] ?? "")) })
     }
 
@@ -37,9 +38,11 @@ import Testing
         var number: String
         var name: String
         var fields: [String: String] = [:]
-    }
 
-    static let fieldNames = ["rows", "file", "breaks", "was", "now"]
+        /// The bugs of each client library are numbered apart, and name the run that finds them.
+        var isInLibrary: Bool { path.contains("/Libraries/") }
+        var fieldNames: [String] { (isInLibrary ? ["run", "shows"] : ["rows"]) + ["file", "breaks", "was", "now"] }
+    }
 
     static func bugs(path: String, text: String) -> [Bug] {
         var bugs: [Bug] = []
@@ -51,7 +54,7 @@ import Testing
                     Bug(path: path, line: index + 1, number: String(words[0].dropFirst().dropLast()), name: words[1]))
             } else if line.hasPrefix(" "), !bugs.isEmpty {
                 bugs[bugs.count - 1].fields[field, default: ""] += "\n" + line
-            } else if let name = words.first, fieldNames.contains(name), !bugs.isEmpty {
+            } else if let name = words.first, bugs.last?.fieldNames.contains(name) == true {
                 field = name
                 bugs[bugs.count - 1].fields[field] = words.count > 1 ? words[1] : ""
             }
@@ -63,12 +66,12 @@ import Testing
         func finding(_ message: String) -> Finding {
             Finding(bug.path, line: bug.line, "bug \(bug.number) (\(bug.name)): \(message)")
         }
-        var found = fieldNames.filter { bug.fields[$0] == nil }.map { finding("has no \($0)") }
+        var found = bug.fieldNames.filter { bug.fields[$0] == nil }.map { finding("has no \($0)") }
         let known = Set((1...96).map(String.init) + (1...6).map { "P\($0)" })
         let rows = bug.fields["rows", default: ""].split(separator: " ").map(String.init)
         let isSection = Repository.text(of: "docs/reference/specification.md").contains(
             "## \(rows.joined(separator: " "))\n")
-        if rows.isEmpty || !known.isSuperset(of: rows) && !isSection {
+        if !bug.isInLibrary, rows.isEmpty || !known.isSuperset(of: rows) && !isSection {
             found.append(finding("names no row of the catalogue"))
         }
         let was = withoutWhitespace(bug.fields["was", default: ""].filter { $0 != "«" && $0 != "»" })

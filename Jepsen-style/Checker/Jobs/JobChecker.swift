@@ -9,6 +9,8 @@ package enum JobChecker {
         package var duringFault = 0
         package var locks = 0
         package var refusedWrites = 0
+        /// Jobs that were working when their holder was cut off for more than a TTL.
+        package var cutOff = 0
     }
 
     /// Nanoseconds for round trips and scheduling, added to the time in which a job must stop after losing its lock.
@@ -20,7 +22,7 @@ package enum JobChecker {
     package static func check(_ operations: [RecordedOperation]) -> Verdict {
         .of { () throws(MalformedHistory) in
             let history = try JobHistory(operations)
-            if let violation = history.overlap() ?? history.fencingViolation() { return violation }
+            if let violation = history.overdue() ?? history.overlap() ?? history.fencingViolation() { return violation }
             try requireCoverage(history)
             return nil
         }
@@ -63,7 +65,31 @@ extension JobHistory {
             }
         }
         coverage.refusedWrites = writes.count { $0.operation.refusal != nil }
+        coverage.cutOff = cuts.reduce(0) { count, cut in
+            count + cutOff(by: cut).count { jobs[$0].first <= cut.start && cut.start <= jobs[$0].last }
+        }
         return coverage
+    }
+
+    /// The jobs whose leases no holder could count on at the end of a cut.
+    private func cutOff(by cut: Period) -> [Int] {
+        jobs.indices.filter { jobs[$0]["route"] == cut.operation.argument["route"] && cut.start + jobs[$0].ttl < cut.end }
+    }
+
+    /// Finds a job that worked when its lease could have ended, whether or not it had.
+    fileprivate func overdue() -> HistoryViolation? {
+        for cut in cuts {
+            for index in cutOff(by: cut) {
+                let deadline = cut.start + jobs[index].ttl
+                let late = stretches(of: index).first { $0.time.upperBound > deadline && $0.time.lowerBound < cut.end }
+                guard let late else { continue }
+                return violation(
+                    "A holder of \(jobs[index].lock.label) was cut off at \(seconds(cut.start)), so its lease could end at "
+                        + "\(seconds(deadline)), but it worked until \(seconds(late.time.upperBound)).", [index],
+                    at: deadline, [cut.operation])
+            }
+        }
+        return nil
     }
 
     /// Finds the earliest time at which too many jobs of a lock worked without an exception.

@@ -38,6 +38,8 @@ struct JobHistory {
     /// The indices of each lock's jobs, by their first write.
     private(set) var locks: [[Int]] = []
     private(set) var faults: [Period] = []
+    /// The times in which no request of a route's holders was passed on.
+    private(set) var cuts: [Period] = []
     private(set) var duration: Int64 = 0
     private var strikes: [Period] = []
     private var outages: [Period] = []
@@ -65,6 +67,7 @@ struct JobHistory {
                 writes.append(Write(operation: operation, job: job, time: period.start))
             case "fault": faults.append(period)
             case "strike": strikes.append(period)
+            case "cut": cuts.append(period)
             case "outage": outages.append(period)
             default: continue
             }
@@ -90,7 +93,8 @@ struct JobHistory {
 
     /// The time in which a strike lets a job work beside its successor, or `nil` if it allows no overlap.
     func exception(_ strike: Period, for job: Job) -> ClosedRange<Int64>? {
-        if strike.name == "freeze" { return strike.start...(strike.end + job.ttl) }
+        // A job that checks its lease before each write may only deliver one late.
+        if strike.name == "freeze" { return strike.start...(job["checks"] == .bool(true) ? strike.start : strike.end + job.ttl) }
         guard Self.takingFaults.contains(strike.name) else { return nil }
         let reaction = job.ttl / 3 + job.ttl / 10 + JobChecker.allowance
         var reachable = strike.end

@@ -45,6 +45,10 @@ extension TestedProperty {
     }
 
     static func all(of workload: any Workload, named name: String, in history: History) -> [TestedProperty] {
+        if let parts = (workload as? LibraryRegisterWorkload)?.parts.histories(in: history) {
+            let counted = parts[1].history.operations.count { $0.function == "read" && $0.outcome == .ok }
+            return all(of: .casRegister, in: parts[0].history) + [.init("a node's version counts each write once", counted)]
+        }
         guard name == "mix", let mixed = workload as? MixedWorkload else { return all(ofWorkload: name, in: history) }
         return (mixed.histories(in: history) ?? []).flatMap { part in
             all(ofWorkload: part.name, in: part.history).map { .init("\($0.name) (\(part.name))", $0.count) }
@@ -59,11 +63,12 @@ extension TestedProperty {
         if let model = models[name] { return all(of: model, in: history) }
         let answers = history.operations.filter { $0.outcome == .ok }
         if name == "lock" { return ofLocks(answers) }
-        if name == "jobs", let coverage = JobChecker.coverage(history.operations) {
+        if name == "library-watch" || name == "library-service" { return ofLibrary(name, history.operations) }
+        if Workloads.hasJobs(name), let coverage = JobChecker.coverage(history.operations) {
             return [
                 .init("no more jobs work at once than their lock, election or semaphore allows", coverage.handOvers),
                 .init("a resource refuses only jobs that were frozen or had lost their lock", coverage.refusedWrites),
-            ]
+            ] + (name == "jobs" ? [] : [.init("a holder that is cut off stops within its TTL", coverage.cutOff)])
         }
         if Workloads.scheduled.contains(name), let coverage = ScheduleChecker.coverage(history.operations) {
             let once =
@@ -79,6 +84,24 @@ extension TestedProperty {
             TestedProperty(rule.name, answers.count { rule.functions.contains($0.function) && rule.isTest($0) })
         }
         return counted + (answers.contains { $0.function == "machine-contact" } ? ofAgents(in: history) : [])
+    }
+
+    private static func ofLibrary(_ name: String, _ operations: [RecordedOperation]) -> [TestedProperty] {
+        if name == "library-watch" {
+            let coverage = ResumedWatchChecker.coverage(operations)
+            return [
+                .init("watchers get every change once and in order", operations.count { $0.result["events"] != nil }),
+                .init("a watch resumes where its connection broke", coverage.resumed),
+                .init("a watch starts over only after a compaction", coverage.repeatedStates),
+            ]
+        }
+        guard let coverage = RegistrationChecker.coverage(operations) else { return [] }
+        return [
+            .init("an undisturbed instance stays listed", coverage.steady),
+            .init("an instance returns after its lease was lost", coverage.returns),
+            .init("an instance is unlisted well before its server stops", coverage.drains),
+            .init("a follower reaches the true list, and never goes back", coverage.followed),
+        ]
     }
 
     private static func ofAgents(in history: History) -> [TestedProperty] {

@@ -26,7 +26,7 @@ enum HostTools {
     static func run(_ name: String, _ arguments: [String]) throws -> String {
         guard let path = name.hasPrefix("/") ? name : program(name) else { throw RunError("\(name) is not installed") }
         let process = Process()
-        let pipe = Process.launching.withLock { Pipe() }
+        let pipe = Process.pipe()
         process.executableURL = URL(fileURLWithPath: path)
         process.arguments = arguments
         process.environment = ProcessInfo.processInfo.environment.filter { !$0.key.hasPrefix("CONCORD_") }
@@ -67,7 +67,10 @@ enum HostTools {
 }
 
 extension Process {
-    fileprivate static let launching = NSLock()
+    private static let launching = NSLock()
+
+    /// A pipe that no process inherits by starting at the same moment.
+    static func pipe() -> Pipe { launching.withLock { Pipe() } }
 
     /// Starts the process while no other is being started. Foundation learns of an exit when a socket closes, and a
     /// process that starts at the same moment can inherit that socket, so that `waitUntilExit` never returns.

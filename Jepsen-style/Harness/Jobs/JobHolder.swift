@@ -4,24 +4,28 @@ import Foundation
 final class JobHolder: Sendable {
     let number: Int
     let client: Int
+    let route: Int
     let lock: JobLock
     let shape: JobShape
     let milliseconds: Int
+    let checks: Bool
     let command: [String]
     /// Reads what the jobs print.
     let output: FileHandle
     let process: MarkedProcess
 
     init(
-        _ number: Int, client: Int, _ shape: JobShape, milliseconds: Int, _ programs: JobPrograms, ports: [UInt16],
+        _ number: Int, client: Int, route: Int, _ plan: JobPlan, _ programs: JobPrograms, ports: [UInt16],
         directory: String, log: FileHandle
     ) throws {
         self.number = number
         self.client = client
-        self.shape = shape
-        self.milliseconds = milliseconds
-        lock = JobLock.seats[client % JobLock.seats.count]
-        command = programs.command(shape, lock, milliseconds: milliseconds)
+        self.route = route
+        lock = plan.lock
+        shape = plan.shape
+        milliseconds = plan.milliseconds
+        checks = plan.checks
+        command = programs.command(plan)
         let mark = "\(directory)/\(number).out"
         let printed = try LocalCluster.appending(mark)
         output = try FileHandle(forReadingFrom: URL(fileURLWithPath: mark))

@@ -133,7 +133,7 @@ struct JobLedger {
             "shape": .text(holder.shape.rawValue), "command": .text(holder.command.shellLine),
             "token": job.token.map { .int($0) }, "cluster": job.cluster.map { .text($0) },
             "limit": .int(Int64(holder.lock.limit)), "ttl_ms": .int(Int64(holder.lock.ttlSeconds) * 1000),
-            "route": .int(Int64(JobSite.route(of: holder.client))),
+            "route": .int(Int64(holder.route)), "checks": holder.checks ? .bool(true) : nil,
         ])
         record(.invoke, "job", argument, of: job, at: line.time)
         workingShapes.insert(holder.shape)

@@ -1,6 +1,6 @@
 import Foundation
 
-/// A lock, election or semaphore of the workload `jobs`.
+/// A lock, election or semaphore for which jobs compete.
 struct JobLock: Hashable, Sendable {
     /// The cases are also the commands of `concord`.
     enum Kind: String { case lock, elect, semaphore }
@@ -26,8 +26,25 @@ struct JobLock: Hashable, Sendable {
             }
         } + [patient, resident]
 
+    static func all(of workload: String) -> [JobLock] {
+        guard workload != "jobs" else { return all }
+        let kind = workload == "library-election" ? Kind.elect : .lock
+        return [2, 2, 2, 3, 3, 3].enumerated().map { JobLock(path: "/jobs/\(kind)-\($0)", kind: kind, ttlSeconds: $1) }
+    }
+
     /// The lock of each client. Every lock has one more client than it admits.
-    static let seats = all.flatMap { repeatElement($0, count: $0.limit + 1) }
+    static func seats(of workload: String) -> [JobLock] {
+        all(of: workload).flatMap { repeatElement($0, count: $0.limit + 1) }
+    }
+}
+
+/// What one holder is to do.
+struct JobPlan: Sendable {
+    let lock: JobLock
+    let shape: JobShape
+    let milliseconds: Int
+    /// Whether the job asks its library before each write. Otherwise it works until it is told to stop.
+    let checks: Bool
 }
 
 /// What a holder is, and how its job is built.
@@ -36,9 +53,14 @@ enum JobShape: String, CaseIterable, Sendable {
     case dyingShell = "dying-shell"
     case slowStop = "slow-stop"
     case stubborn, swift, python, go
+    /// The program of `--library`.
+    case library
+
+    /// Those of the workload `jobs`.
+    static let ofJobs = allCases.filter { $0 != .library }
 
     /// Whether `concord` holds the lock for the job. The others are single programs.
-    var isWrapped: Bool { ![.swift, .python, .go].contains(self) }
+    var isWrapped: Bool { ![.swift, .python, .go, .library].contains(self) }
 
     func fits(_ lock: JobLock) -> Bool {
         lock == .resident ? self == .swift : lock.kind != .semaphore || ![.python, .go].contains(self)
@@ -69,33 +91,34 @@ struct JobPrograms: Sendable {
     let shapes: [JobShape]
     /// The shapes that this machine cannot run, each with the reason.
     let skipped: [String]
-    private let directory: String
     private let concord: String
-    private let harness: String
-    private let python = HostTools.bundled("../docs/examples/python/lock.py")
+    /// What starts the program of each shape that is not wrapped.
+    private let libraries: [JobShape: [String]]
 
     init(_ options: RunOptions, directory: String) throws {
-        self.directory = directory
-        concord = try RunCommand.program("concord", at: options.tool)
-        harness = try RunCommand.besideThisProgram("concord-jepsen")
-        let go = HostTools.bundled("../docs/examples/go/lock.go")
-        var obstacles: [JobShape: String] = [:]
-        for (shape, program, source) in [(JobShape.python, "python3", python), (.go, "go", go)] {
-            if source == nil { obstacles[shape] = "needs docs/examples/\(shape)" }
-            if HostTools.program(program) == nil { obstacles[shape] = "needs \(program)" }
+        if let library = options.library {
+            shapes = [.library]
+            skipped = []
+            concord = "concord"
+            libraries = [.library: try LibraryCommand.make(library, in: directory)]
+            return
         }
-        let wanted = JobShape.allCases.filter { options.shapes?.contains($0.rawValue) ?? true }
-        shapes = wanted.filter { obstacles[$0] == nil }
-        skipped = wanted.compactMap { shape in obstacles[shape].map { "the shape \(shape): \($0)" } }
+        concord = try RunCommand.program("concord", at: options.tool)
+        func obstacle(_ shape: JobShape) -> String? { shape.isWrapped ? nil : LibraryCommand.obstacle(to: shape.rawValue) }
+        let wanted = JobShape.ofJobs.filter { options.shapes?.contains($0.rawValue) ?? true }
+        shapes = wanted.filter { obstacle($0) == nil }
+        skipped = wanted.compactMap { shape in obstacle(shape).map { "the shape \(shape): \($0)" } }
         guard !shapes.isEmpty else { throw RunError("no job can run: " + skipped.joined(separator: "; ")) }
         try Self.script.write(toFile: "\(directory)/job", atomically: false, encoding: .utf8)
-        if shapes.contains(.go), let go { try HostTools.run("go", ["build", "-o", "\(directory)/lock-go", go]) }
+        libraries = try shapes.filter { !$0.isWrapped }.reduce(into: [:]) {
+            $0[$1] = try LibraryCommand.make($1.rawValue, in: directory)
+        }
     }
 
     /// The command runs in the directory of the run.
-    func command(_ shape: JobShape, _ lock: JobLock, milliseconds: Int) -> [String] {
+    func command(_ plan: JobPlan) -> [String] {
+        let (lock, shape, milliseconds) = (plan.lock, plan.shape, plan.milliseconds)
         let job = "bash job \(milliseconds)"
-        let example = [lock.path, "\(lock.ttlSeconds)", "\(Double(milliseconds) / 1000)"]
         let limit = lock.kind == .semaphore ? ["--limit", "\(lock.limit)"] : []
         let wrapper = [concord, lock.kind.rawValue, lock.path, "--ttl", "\(lock.ttlSeconds)s"] + limit + ["--"]
         let direct = wrapper + ["bash", "job", "\(milliseconds)"]
@@ -110,14 +133,11 @@ struct JobPrograms: Sendable {
         // The job's parent exits at once. The shell still waits, because the job keeps the pipe open.
         case .orphan: return shell + ["exec 3>&1; (setsid \(job) 4>&1 >&3 &) | cat"]
         case .dyingShell: return shell + ["\(job) slow; true"]
-        case .swift:
-            let rounds = lock.isLong ? 1 : lock == .resident ? 50 : 5
-            return [harness, "hold-job", lock.kind.rawValue, lock.path]
-                + [lock.limit, lock.ttlSeconds, milliseconds, rounds].map { "\($0)" }
-        case .python: return ["python3", python ?? ""] + example
-        case .go: return ["./lock-go"] + example
+        case .swift, .python, .go, .library:
+            let rounds = lock.isLong ? 1 : lock == .resident || shape == .library ? 50 : 5
+            let numbers = [lock.ttlSeconds * 1000, milliseconds, rounds].map { "\($0)" }
+            let style = plan.checks ? "check" : "told"
+            return libraries[shape, default: []] + ["hold", lock.kind.rawValue, lock.path] + numbers + [style]
         }
     }
-
-    func removeFiles() { try? FileManager.default.removeItem(atPath: "\(directory)/lock-go") }
 }

@@ -2,7 +2,7 @@ import ConcordChecker
 import Foundation
 import Synchronization
 
-/// Everything around the cluster in a run of `jobs`: the holders, their resources, and the proxies in between.
+/// Everything around the cluster in a run with jobs: the holders, their resources, and the proxies in between.
 final class JobSite: Sendable {
     private struct State {
         var startsByShape: [JobShape: Int] = [:]
@@ -17,10 +17,14 @@ final class JobSite: Sendable {
     private static let futileStartsMax = 10
 
     let programs: JobPrograms
+    let locks: [JobLock]
     let ledger: Mutex<JobLedger>
     /// One for each route, or none if the holders talk to the members directly.
-    let proxies: [HolderProxy]
+    let proxies: [ClientProxy]
     let rebuildsCount = Atomic(0)
+    /// The lock of each client. Every lock has one more client than it admits.
+    private let seats: [JobLock]
+    private let routesCount: Int
     private let cluster: LocalCluster
     private let recorder: HistoryRecorder
     private let directory: String
@@ -36,12 +40,18 @@ final class JobSite: Sendable {
         programs = try JobPrograms(options, directory: directory)
         log = try LocalCluster.appending("\(directory)/holders.log")
         ledger = Mutex(JobLedger(recorder, stride: options.clientsCount + 1))
-        let routes = options.kinds.contains { $0.needs.contains(.holderProxy) } ? 2 : 0
-        proxies = try (0..<routes).map { _ in try HolderProxy(to: cluster.addresses.map(\.clientPort)) }
+        locks = JobLock.all(of: options.workload)
+        seats = JobLock.seats(of: options.workload)
+        routesCount = options.library == nil ? 2 : options.clientsCount
+        let hasProxies = options.library != nil || options.kinds.contains { $0.needs.contains(.holderProxy) }
+        proxies = try (0..<(hasProxies ? routesCount : 0)).map { route in
+            let random = RunRandom(seed: options.seed, stream: UInt64(3000 + route))
+            return try ClientProxy(to: cluster.addresses.map(\.clientPort), random)
+        }
     }
 
-    /// Neighbours share a lock, so one route being cut leaves each lock with a client on the other.
-    static func route(of client: Int) -> Int { client % 2 }
+    /// Neighbours share a lock, so one route being cut leaves each lock with a client on another.
+    func route(of client: Int) -> Int { client % routesCount }
 
     /// The ID that the first member to answer reports.
     var clusterID: String? { cluster.firstAnswer(to: "/v1/cluster")?.document["cluster_id"]?.text }
@@ -57,11 +67,15 @@ final class JobSite: Sendable {
 
     /// - Returns: `nil` if the run is over, no shape fits the client's lock, or the process could not be started.
     func startHolder(for client: WorkloadClient) -> JobHolder? {
-        let lock = JobLock.seats[client.index % JobLock.seats.count]
+        let lock = seats[client.index % seats.count]
         guard let shape = programs.shapes.filter({ $0.fits(lock) }).randomElement(using: &client.random) else {
             return nil
         }
-        let ports = proxies.isEmpty ? cluster.addresses.map(\.clientPort) : proxies[Self.route(of: client.index)].ports
+        let route = route(of: client.index)
+        let ports = proxies.isEmpty ? cluster.addresses.map(\.clientPort) : proxies[route].ports
+        let plan = JobPlan(
+            lock: lock, shape: shape, milliseconds: Int.random(in: lock.workMilliseconds, using: &client.random),
+            checks: !shape.isWrapped && client.random.oneIn(2))
         let number = state.withLock { state in
             state.startsByShape[shape, default: 0] += 1
             return state.startsByShape.values.reduce(0, +)
@@ -70,8 +84,7 @@ final class JobSite: Sendable {
         guard !isOver.isSet else { return nil }
         do {
             let holder = try JobHolder(
-                number, client: client.index, shape,
-                milliseconds: Int.random(in: lock.workMilliseconds, using: &client.random), programs,
+                number, client: client.index, route: route, plan, programs,
                 ports: ports.shuffled(using: &client.random), directory: directory, log: log)
             ledger.withLock { $0.follow(holder) }
             return holder
@@ -102,10 +115,8 @@ final class JobSite: Sendable {
                 state.failures.append("some processes of jobs could not be killed")
             }
             for proxy in proxies { proxy.stop() }
-            for fault in recorder.faults {
-                note("fault", ["name": .text(fault.name)], from: fault.start, to: fault.end)
-            }
-            programs.removeFiles()
+            recorder.noteFaults()
+            LibraryCommand.removeFiles(in: directory)
             return state.failures
         }
     }
@@ -117,12 +128,7 @@ final class JobSite: Sendable {
         _ function: String, _ fields: KeyValuePairs<String, HistoryValue?>, on lock: JobLock? = nil, from start: Int64,
         to end: Int64? = nil
     ) {
-        let process = HistoryValue.text(function)
-        let key = lock.map { HistoryValue.text($0.path) }
-        recorder.record([
-            HistoryEvent(.invoke, process: process, function, .object(fields), key: key, time: start),
-            HistoryEvent(.ok, process: process, function, key: key, time: end ?? recorder.time),
-        ])
+        recorder.note(function, .object(fields), key: lock?.path, from: start, to: end)
     }
 
     /// Returns the jobs that have written in the last quarter of a second.

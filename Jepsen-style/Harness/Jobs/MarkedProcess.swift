@@ -6,13 +6,23 @@ final class MarkedProcess: Sendable {
     /// All of them inherit this variable, by which each is found even after it has lost its parent.
     static let marker = "JEPSEN_HOLDER"
 
+    enum Streams {
+        /// There is no input, and the output goes to a file.
+        case file(FileHandle)
+        case lines(LineChannel)
+    }
+
     private let process = Process()
     private let mark: String
 
     /// - Parameter mark: a path below `directory` that is no prefix of another process's.
-    init(_ command: [String], mark: String, ports: [UInt16], directory: String, output: FileHandle, log: FileHandle)
-        throws
-    {
+    convenience init(
+        _ command: [String], mark: String, ports: [UInt16], directory: String, output: FileHandle, log: FileHandle
+    ) throws {
+        try self.init(command, mark: mark, ports: ports, directory: directory, streams: .file(output), log: log)
+    }
+
+    init(_ command: [String], mark: String, ports: [UInt16], directory: String, streams: Streams, log: FileHandle) throws {
         self.mark = mark
         var environment = ProcessInfo.processInfo.environment.filter {
             !$0.key.hasPrefix("CONCORD_") && !$0.key.lowercased().hasSuffix("_proxy")
@@ -23,8 +33,14 @@ final class MarkedProcess: Sendable {
         // The harness's threads block signals, and a harness in the background ignores SIGINT. Jobs must do neither.
         process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
         process.arguments = ["--default-signal", "--chdir", directory] + command
-        process.standardInput = FileHandle.nullDevice
-        process.standardOutput = output
+        switch streams {
+        case .file(let output):
+            process.standardInput = FileHandle.nullDevice
+            process.standardOutput = output
+        case .lines(let channel):
+            process.standardInput = channel.input
+            process.standardOutput = channel.output
+        }
         process.standardError = log
         try process.runAlone()
     }

@@ -1,23 +1,24 @@
 import ConcordChecker
 
-/// The working jobs of up to two locks, which no other fault hits meanwhile.
+/// The working jobs of a few locks, which no other fault hits meanwhile.
 struct Victims {
     private(set) var byLock: [(lock: JobLock, jobs: [JobLedger.Job])] = []
     private let site: JobSite
     private let recorder: HistoryRecorder
 
+    /// - Parameter spareSeconds: by how much a job must be planned to outlast a lease that begins now.
     init(
-        among locks: [JobLock], _ context: FaultContext, _ site: JobSite, _ random: inout RunRandom,
+        among locks: [JobLock], countMax: Int = 2, spareSeconds: Int = 1, _ context: FaultContext, _ site: JobSite, _ random: inout RunRandom,
         where fits: (JobLedger.Job) -> Bool = { _ in true }
     ) {
         self.site = site
         recorder = context.recorder
         let order = locks.shuffled(using: &random)
         eventually(within: .seconds(5)) {
-            for lock in order where byLock.count < 2 {
+            for lock in order where byLock.count < countMax {
                 let jobs = site.working(on: lock)
                 // Such a job would outlast its lease, unless its holder stopped it.
-                let leaseEnd = context.recorder.time + Int64(lock.ttlSeconds + 1) * 1_000_000_000
+                let leaseEnd = context.recorder.time + Int64(lock.ttlSeconds + spareSeconds) * 1_000_000_000
                 let hasTimeLeft = jobs.contains { $0.plannedEnd > leaseEnd }
                 guard jobs.count == lock.limit, hasTimeLeft, jobs.allSatisfy(fits), site.claim(lock) else { continue }
                 byLock.append((lock, jobs))

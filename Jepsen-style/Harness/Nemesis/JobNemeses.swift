@@ -8,7 +8,7 @@ enum TakingNemesis: String, Nemesis {
 
     func strike(_ context: FaultContext, _ random: inout RunRandom) throws -> InjectedFault? {
         guard let site = context.jobs else { return nil }
-        let locks = JobLock.all.filter { lock in
+        let locks = site.locks.filter { lock in
             lock.isLong && (lock.kind == .semaphore ? self != .release : self != .delete)
         }
         let victims = Victims(among: locks, context, site, &random)
@@ -71,11 +71,11 @@ enum HolderNemesis: String, Nemesis {
     func strike(_ context: FaultContext, _ random: inout RunRandom) -> InjectedFault? {
         guard let site = context.jobs else { return nil }
         // Stopping a program that holds its own lock would freeze the whole holder.
-        let victims = Victims(among: JobLock.all.filter(\.isLong), context, site, &random) {
+        let victims = Victims(among: site.locks.filter(\.isLong), context, site, &random) {
             self != .stop || $0.holder.shape.isWrapped
         }
         // A short job is likely to be hit while it ends.
-        let short = JobLock.all.filter { !$0.isLong }.randomElement(using: &random).map(site.working) ?? []
+        let short = site.locks.filter { !$0.isLong }.randomElement(using: &random).map(site.working) ?? []
         let jobs = victims.byLock.flatMap(\.jobs) + short.filter(\.holder.shape.isWrapped).prefix(1)
         guard !jobs.isEmpty else { return nil }
         let start = context.recorder.time

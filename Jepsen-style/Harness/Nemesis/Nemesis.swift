@@ -48,12 +48,14 @@ final class FaultContext: Sendable {
     let cluster: LocalCluster
     let recorder: HistoryRecorder
     let options: RunOptions
-    /// It is `nil` unless the workload is `jobs`.
+    /// It is `nil` unless the workload has jobs.
     let jobs: JobSite?
     /// It is `nil` unless the run has agents.
     let agents: AgentSite?
     /// It is `nil` unless the workload has a schedule.
     let schedule: ScheduleSite?
+    /// It is `nil` unless a library is driven, and without jobs.
+    let library: LibrarySite?
     let judge: PromiseJudge
     let end = RunSignal()
     let start = ContinuousClock.now
@@ -62,7 +64,7 @@ final class FaultContext: Sendable {
 
     init(
         cluster: LocalCluster, recorder: HistoryRecorder, options: RunOptions, jobs: JobSite?, agents: AgentSite?,
-        schedule: ScheduleSite?
+        schedule: ScheduleSite?, library: LibrarySite?
     ) {
         self.cluster = cluster
         self.recorder = recorder
@@ -70,6 +72,7 @@ final class FaultContext: Sendable {
         self.jobs = jobs
         self.agents = agents
         self.schedule = schedule
+        self.library = library
         judge = PromiseJudge(cluster: cluster)
     }
 
@@ -80,7 +83,7 @@ final class FaultContext: Sendable {
         end.wait(for: random.duration(0.5...1.5))
         try recorder.waitForStake { end.isSet }
         var extraStrikes = Self.extraStrikesMax
-        while cluster.unexpectedEnds.isEmpty, judge.problems.isEmpty {
+        while cluster.unexpectedEnds.isEmpty, judge.problems.isEmpty, library?.isBroken != true {
             while schedule?.isCalm == true, !end.wait(for: .milliseconds(100)) {}
             if end.isSet {
                 guard extraStrikes > 0 else { return }
@@ -104,9 +107,10 @@ final class FaultContext: Sendable {
         var random = random
         if kind.destroysData { dataLoss.lock() }
         defer { if kind.destroysData { dataLoss.unlock() } }
-        // A fault of agents leaves the members calm, so their deadlines apply during it.
-        if !kind.isForAgents { recorder.noteStrike(hasEnded: false) }
-        defer { if !kind.isForAgents { recorder.noteStrike(hasEnded: true) } }
+        // A fault of agents or libraries leaves the members calm, so their deadlines apply during it.
+        let hitsMembers = !kind.isForAgents && !kind.isForLibraries
+        if hitsMembers { recorder.noteStrike(hasEnded: false) }
+        defer { if hitsMembers { recorder.noteStrike(hasEnded: true) } }
         var struck: [Int] = []
         judge.set(nil, for: kind.name)
         defer { judge.end(kind.name, on: struck) }

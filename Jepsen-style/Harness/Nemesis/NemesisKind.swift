@@ -12,6 +12,8 @@ struct NemesisKind: Sendable {
         case agents
         /// The fault applies only to the workloads `schedule` and `schedule-retry`.
         case schedules
+        /// The fault applies only to the workloads of `--library`.
+        case library
     }
 
     let name: String
@@ -87,6 +89,10 @@ struct NemesisKind: Sendable {
         .init("agent-cut", AgentNemesis(fault: .cut), "service: one agent, or most, reach no member", .agents),
         .init("run-kill", RunNemesis.kill, "schedule: SIGKILL to all processes of a run", .schedules),
         .init("run-freeze", RunNemesis.freeze, "schedule: SIGSTOP to all processes of a run", .schedules),
+        .init("library-kill", LibraryNemesis.kill, "library: SIGKILL to its programs", .library),
+        .init("library-pause", LibraryNemesis.pause, "library: SIGSTOP to its programs", .library),
+        .init("library-cut", LibraryNemesis.cut, "library: its programs reach no member", .library),
+        .init("lost-answers", LostAnswersNemesis(), "library: connections break after a request", .library),
     ]
 
     static let names = all.map(\.name)
@@ -96,6 +102,11 @@ struct NemesisKind: Sendable {
     var isForJobs: Bool { needs.contains(.jobs) }
 
     var isForSchedules: Bool { needs.contains(.schedules) }
+
+    var isForLibraries: Bool { needs.contains(.library) }
+
+    /// Whether a fault of `jobs` also applies to the locks and elections of `--library`.
+    var takesLocks: Bool { [.release, .revoke, .evict].contains(nemesis as? TakingNemesis) }
 
     var isForAgents: Bool { needs.contains(.agents) }
 
@@ -114,7 +125,7 @@ struct NemesisKind: Sendable {
             case .faultyDisk where MemberDisk.source == nil: return "needs Jepsen-style/disk/faults.c"
             case .prlimit where HostTools.program("prlimit") == nil: return "needs prlimit (apt install util-linux)"
             case .concord where adapter != nil, .jobs where adapter != nil, .agents where adapter != nil,
-                .schedules where adapter != nil:
+                .schedules where adapter != nil, .library where adapter != nil:
                 return "works only with Concord"
             case .oldServer where !hasOldServer: return "needs --old-concordd"
             case .spareMember where membersCount < 3: return "needs three members"

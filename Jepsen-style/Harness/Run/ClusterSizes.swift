@@ -13,10 +13,10 @@ struct ClusterSizes: Sendable, CustomStringConvertible {
     private let hasBallast: Bool
 
     /// Returns `nil` unless the harness starts Concord's members, all of this build. The jobs are timed too closely for
-    /// small sizes.
+    /// small sizes, and the workloads of libraries choose their own.
     init?(_ options: RunOptions) {
         guard options.target == "concord", options.remote == nil, !Workloads.runsTool(options.workload),
-            !options.kinds.contains(where: { $0.name == "upgrade" })
+            options.library == nil, !options.kinds.contains(where: { $0.name == "upgrade" })
         else { return nil }
         var random = RunRandom(seed: options.seed, stream: 998)
         historyRevisions = [30, 300, nil][random.below(3)]

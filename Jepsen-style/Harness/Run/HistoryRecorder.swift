@@ -84,6 +84,21 @@ package final class HistoryRecorder: Sendable {
         state.withLock { $0.faults.append(fault) }
     }
 
+    /// Records something that is over, as an operation that a checker can read.
+    func note(_ function: String, _ argument: HistoryValue, key: String? = nil, from start: Int64, to end: Int64?) {
+        let process = HistoryValue.text(function)
+        let key = key.map { HistoryValue.text($0) }
+        record([
+            HistoryEvent(.invoke, process: process, function, argument, key: key, time: start),
+            HistoryEvent(.ok, process: process, function, key: key, time: end ?? time),
+        ])
+    }
+
+    /// Repeats the healed faults as operations, for checkers that ask whether a run has reached its case.
+    func noteFaults() {
+        for fault in faults { note("fault", .object(["name": .text(fault.name)]), from: fault.start, to: fault.end) }
+    }
+
     /// Called before a nemesis strikes, and again after it has healed its fault.
     func noteStrike(hasEnded: Bool) {
         state.withLock { if hasEnded { $0.strikesEnded += 1 } else { $0.strikesBegun += 1 } }

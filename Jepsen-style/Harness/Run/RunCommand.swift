@@ -75,11 +75,13 @@ package struct RunCommand {
         let workload = arguments[RunDeclaration.workload]
         let isTooNew =
             !Workloads.listeners(workload).isEmpty || workload == "lifetime" || Workloads.scheduled.contains(workload)
+            || Workloads.drivesLibrary(workload)
         guard !isTooNew || !names.contains("upgrade") else {
             throw RunError("the workload '\(workload)' cannot run with 'upgrade', because old builds do not support it")
         }
         if workload != "jobs" {
-            if let kind = NemesisKind.all.first(where: { $0.isForJobs && names.contains($0.name) }) {
+            let unfit = NemesisKind.all.filter { $0.isForJobs && !($0.takesLocks && Workloads.hasJobs(workload)) }
+            if let kind = unfit.first(where: { names.contains($0.name) }) {
                 throw RunError("the fault '\(kind.name)' needs the workload 'jobs'")
             }
             guard arguments[RunDeclaration.shapes] == nil else { throw RunError("--shapes needs the workload 'jobs'") }
@@ -118,7 +120,22 @@ package struct RunCommand {
             rate: arguments[RunDeclaration.rate], operationsMin: arguments[RunDeclaration.operationsMin],
             checkSeconds: arguments[JepsenDeclaration.seconds],
             program: arguments[RunDeclaration.program], oldProgram: try Self.oldServer(arguments),
-            tool: arguments[RunDeclaration.tool], shapes: arguments[RunDeclaration.shapes])
+            tool: arguments[RunDeclaration.tool], shapes: arguments[RunDeclaration.shapes],
+            library: try library(for: workload, faults: names))
+    }
+
+    private func library(for workload: String, faults: [String]) throws -> String? {
+        if Workloads.drivesLibrary(workload) { return try Self.library(arguments) ?? "swift" }
+        let kind = NemesisKind.all.first { $0.isForLibraries && faults.contains($0.name) }
+        guard kind != nil || arguments[RunDeclaration.library] != nil else { return nil }
+        let workloads = Workloads.names.filter(Workloads.drivesLibrary).joined(separator: ", ")
+        throw RunError("\(kind.map { "the fault '\($0.name)'" } ?? "--library") needs one of the workloads \(workloads)")
+    }
+
+    static func library(_ arguments: ParsedArguments) throws -> String? {
+        guard let library = arguments[RunDeclaration.library] else { return nil }
+        if let obstacle = LibraryCommand.obstacle(to: library) { throw RunError("--library \(library) \(obstacle)") }
+        return library
     }
 
     static func seed(_ arguments: ParsedArguments) -> UInt64 {

@@ -28,11 +28,14 @@ enum RunDeclaration {
         "concord", .path("PATH"),
         help: "The tool that runs the workloads 'jobs' and 'schedule'; by default the one beside this program.")
     static let shapes = OptionalFlag(
-        "shapes", .list(of: .name(of: JobShape.allCases.map(\.rawValue))),
+        "shapes", .list(of: .name(of: JobShape.ofJobs.map(\.rawValue))),
         help: "The shapes of job in the workload 'jobs', such as timeout,python; by default all.")
+    static let library = OptionalFlag(
+        "library", .path("NAME"),
+        help: "The client library to drive: swift, python, python-asyncio, go or the path of a program.")
     static let clients = OptionalFlag(
         "clients", .integer(in: 1...200),
-        help: "How many clients; by default 10, 22 for jobs, 5 for schedule, or 30 for mix.")
+        help: "How many clients; by default 10, 22 for jobs, 5 for schedule, 30 for mix, or 3 to 12 for a library.")
     static let rate = Flag(
         "rate", .integer(in: 1...100_000), default: "400",
         help: "Operations per second, across all clients.")
@@ -56,7 +59,7 @@ enum RunDeclaration {
         help: "With --endpoints: a shell command that harms the member in $MEMBER_INDEX, $MEMBER_HOST and $MEMBER_URL.")
     static let heal = OptionalFlag("heal", .path("COMMAND"), help: "A shell command that undoes --fault.")
 
-    static let localFlags: [any FlagProtocol] = [nemesis, target, members, program, oldProgram, tool, shapes]
+    static let localFlags: [any FlagProtocol] = [nemesis, target, members, program, oldProgram, tool, shapes, library]
     static let remoteFlags: [any FlagProtocol] = [endpoints, prefix, tokenFile, caFile, fault, heal]
 
     /// Workloads put paths into URLs without encoding them.
@@ -77,8 +80,8 @@ enum RunDeclaration {
             'concord-jepsen list' shows the workloads and faults. Faults that this machine cannot do are skipped.
             """,
         flags: [
-            workload, nemesis, time, seed, store, target, members, program, oldProgram, tool, shapes, clients, rate,
-            operationsMin,
+            workload, nemesis, time, seed, store, target, members, program, oldProgram, tool, shapes, library, clients,
+            rate, operationsMin,
             JepsenDeclaration.seconds,
         ] + remoteFlags,
         examples: [

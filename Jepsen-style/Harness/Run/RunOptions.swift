@@ -19,10 +19,13 @@ struct RunOptions: Sendable {
     /// The values of `--concord` and `--shapes`, for the workload `jobs`.
     var tool: String?
     var shapes: [String]?
+    /// The value of `--library`. It is `nil` unless the workload drives one.
+    var library: String?
     var remote: RemoteOptions?
 
     static func defaultClients(of workload: String) -> Int {
-        Workloads.runsTool(workload) ? Workloads.clientsMin(workload) : max(10, Workloads.clientsMin(workload) * 3 / 2)
+        let areProcesses = Workloads.runsTool(workload) || Workloads.drivesLibrary(workload)
+        return areProcesses ? Workloads.clientsMin(workload) : max(10, Workloads.clientsMin(workload) * 3 / 2)
     }
 
     /// For example, `lock-kill+ring`.
@@ -33,6 +36,7 @@ struct RunOptions: Sendable {
         let flags: KeyValuePairs<String, String?> = [
             "target": target == "concord" ? nil : target,
             "workload": workload,
+            "library": library,
             "nemesis": nemeses.isEmpty || remote != nil ? nil : nemeses.joined(separator: ","),
             "time": DecimalText.text(time),
             "rate": "\(rate)",

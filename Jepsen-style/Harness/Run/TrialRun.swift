@@ -16,6 +16,7 @@ struct TrialRun {
     private let jobs: JobSite?
     private let agents: AgentSite?
     private let schedule: ScheduleSite?
+    private let library: LibrarySite?
 
     init(_ options: RunOptions, target: any Target, workload: any Workload, directory: String) throws {
         self.options = options
@@ -29,6 +30,9 @@ struct TrialRun {
         jobs =
             workload is JobsWorkload
             ? try JobSite(options, cluster: cluster, recorder: recorder, directory: directory) : nil
+        library = try (workload is JobsWorkload ? nil : options.library).map { [cluster, recorder] in
+            try LibrarySite(options, library: $0, cluster: cluster, recorder: recorder, directory: directory)
+        }
         agents =
             options.hasAgents
             ? try AgentSite(
@@ -40,6 +44,8 @@ struct TrialRun {
         schedule = site
         if let site {
             self.workload = ScheduleWorkload(retries: site.retries, site: site)
+        } else if let library {
+            self.workload = Workloads.named(options.workload, library: library)
         } else {
             self.workload = jobs.map(JobsWorkload.init) ?? agents.map { ServiceWorkload(agents: $0) } ?? workload
         }
@@ -48,10 +54,11 @@ struct TrialRun {
     }
 
     func run() -> RunReport {
-        Interruption.install { [cluster, recorder, directory, jobs, agents, schedule] in
+        Interruption.install { [cluster, recorder, directory, jobs, agents, schedule, library] in
             agents?.end()
             jobs?.end()
             schedule?.end()
+            library?.end()
             cluster.end()
             cluster.removeFiles(includingData: true)
             _ = recorder.finish()
@@ -71,6 +78,7 @@ struct TrialRun {
             agents?.end()
             jobs?.end()
             schedule?.end()
+            library?.end()
             cluster.end()
             report.failures += ["\(error)"] + unexpectedEnds
         }
@@ -87,7 +95,7 @@ struct TrialRun {
 
     private var unexpectedEnds: [String] { cluster.unexpectedEnds + (agents?.unexpectedEnds ?? []) }
 
-    private var isBroken: Bool { adapterFailure != nil || !unexpectedEnds.isEmpty }
+    private var isBroken: Bool { adapterFailure != nil || library?.isBroken == true || !unexpectedEnds.isEmpty }
 
     private func start() throws {
         let hasSmallBuffers = options.kinds.contains { $0.nemesis is PoorLinkNemesis }
@@ -119,7 +127,8 @@ struct TrialRun {
         let clients = RunThreads()
         clients.startClients(options.clientsCount, of: workload, until: stepsEnd, recovered: recovered) { client($0) }
         let context = FaultContext(
-            cluster: cluster, recorder: recorder, options: options, jobs: jobs, agents: agents, schedule: schedule)
+            cluster: cluster, recorder: recorder, options: options, jobs: jobs, agents: agents, schedule: schedule,
+            library: library)
         for (name, error) in runNemeses(context) {
             if let failure = error as? RecoveryFailure {
                 report.problems.append(failure.message)
@@ -151,6 +160,7 @@ struct TrialRun {
         if cluster.target is ConcordTarget, !options.nemeses.isEmpty { report.properties = context.judge.properties }
         report.failures += jobs?.end() ?? []
         report.failures += schedule?.end() ?? []
+        report.failures += library?.end() ?? []
     }
 
     private func client(_ index: Int) -> WorkloadClient {

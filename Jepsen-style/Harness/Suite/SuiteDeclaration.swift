@@ -19,18 +19,20 @@ enum SuiteDeclaration {
         discussion: """
             'quick' has a short run of each workload but 'grpc'. 'full' runs each with several faults in turn, 40 random \
             pairs of faults, 'jobs' with each of its faults, slow syncs, poor links, rollbacks and the faults of agents. \
+            With --library, both have the workloads and faults of that client library instead. \
             Each result is printed with the command that repeats it.
             """,
         arguments: [name],
         flags: [
             jobs, only, time, rate, RunDeclaration.operationsMin, dryRun, RunDeclaration.seed, RunDeclaration.store,
-            RunDeclaration.target,
+            RunDeclaration.target, RunDeclaration.library,
             RunDeclaration.program, RunDeclaration.oldProgram, RunDeclaration.tool, JepsenDeclaration.seconds,
         ],
         examples: [
             .init("suite quick", "Everything once"),
             .init("suite full --jobs 4 --seed 1", "Runs of a minute, four at a time"),
             .init("suite full --only lock,power-all", "The runs with locks or power cuts"),
+            .init("suite quick --library python", "The Python library in each of its workloads"),
         ])
 
     static let list = CommandDeclaration(

@@ -63,7 +63,28 @@ package enum SuitePlan {
     ]
     private static let scheduleFaults = ["kill-one", "leader-alone", "clock-jump", "run-kill", "run-freeze"]
 
+    /// The runs of a library: the quick suite has the first of each workload, and the full suite all.
+    private static let library: KeyValuePairs = [
+        "library-lock": ["library-cut release", "library-pause evict", "library-kill revoke", "lost-answers"],
+        "library-election": ["library-pause kill-one", "library-cut", "release revoke evict", "library-kill lost-answers"],
+        "library-register": ["lost-answers library-kill pause", "lost-answers", "library-cut library-pause"],
+        "library-watch": ["lost-answers partition", "library-cut", "library-kill library-pause"],
+        "library-service": ["library-cut", "library-pause", "library-kill lost-answers"],
+    ]
+    /// In the full suite, each workload of a library also meets each of these.
+    private static let libraryMembers = ["kill", "pause", "partition"]
+
     private static let pairsCount = 40
+
+    package static func libraryRuns(of suite: String, seed: UInt64) -> [Run] {
+        var random = RunRandom(seed: seed)
+        return library.flatMap { workload, faults in
+            (suite == "full" ? faults + libraryMembers : [faults[0]]).map { names in
+                let nemeses = names.split(separator: " ").map(String.init)
+                return Run(workload: workload, nemeses: nemeses, seed: UInt64(random.below(1_000_000_000)))
+            }
+        }
+    }
 
     package static func runs(of suite: String, seed: UInt64) -> [Run] {
         var random = RunRandom(seed: seed)
@@ -82,7 +103,8 @@ package enum SuitePlan {
         for (workload, faults) in singles {
             for fault in faults.split(separator: " ") { add(workload, [String(fault)]) }
         }
-        let workloads = Workloads.names.filter { !Workloads.runsTool($0) && $0 != "grpc" }.shuffled(using: &random)
+        let workloads = Workloads.names.filter { !Workloads.runsTool($0) && !Workloads.drivesLibrary($0) && $0 != "grpc" }
+            .shuffled(using: &random)
         let faults = NemesisKind.all.prefix { $0.name != "slow-syncs" }
             .filter { !$0.isForJobs && $0.name != "upgrade" }.map(\.name)
         var pairs: Set<[String]> = []

@@ -62,13 +62,10 @@ final class AdapterTarget: Target {
             let running = try process ?? AdapterProcess(program, "client")
             process = running
             try running.send(request)
-            let answer = try running.receive()
-            switch answer["type"]?.text {
-            case "ok": return .ok(answer["value"] ?? .null)
-            case "fail": return .fail(answer["error"]?.text ?? "failed")
-            case "info": return .info(answer["error"]?.text ?? "unknown")
-            default: throw RunError("the adapter's \"type\" must be ok, fail or info")
+            guard let completion = WorkloadClient.Completion(answer: try running.receive()) else {
+                throw RunError("the adapter's \"type\" must be ok, fail or info")
             }
+            return completion
         } catch {
             firstFailure.withLock { $0 = $0 ?? "\(error), after \(request.json)" }
             return .info("\(error)")
@@ -102,52 +99,50 @@ final class AdapterDriver: Driver {
 /// A running adapter, which answers each line of JSON with another.
 private final class AdapterProcess: Sendable {
     private static let answerTime = Duration.seconds(30)
-    /// The largest answer of a workload is a few kilobytes.
-    private static let lineBytesMax = 1 << 20
 
     private let process = Process()
-    private let input = Pipe()
-    private let output = Pipe()
+    private let channel = LineChannel()
 
     init(_ program: String, _ command: String) throws {
         process.executableURL = URL(fileURLWithPath: program)
         process.arguments = [command]
-        process.standardInput = input
-        process.standardOutput = output
+        process.standardInput = channel.input
+        process.standardOutput = channel.output
         do { try process.runAlone() } catch {
             throw RunError("cannot run \(program): it needs a valid #! line, without a byte-order mark or CRLF")
         }
     }
 
     deinit {
-        try? input.fileHandleForWriting.close()
         if process.isRunning { _ = kill(process.processIdentifier, SIGKILL) }
     }
 
     func send(_ request: HistoryValue) throws {
-        do { try input.fileHandleForWriting.write(contentsOf: Data((request.json + "\n").utf8)) } catch {
-            throw RunError("the adapter exited without an answer")
-        }
+        guard channel.send(request.json) else { throw RunError("the adapter exited without an answer") }
     }
 
     func receive() throws -> HistoryValue {
-        let deadline = ContinuousClock.now + Self.answerTime
-        var line: [UInt8] = []
-        while line.last != UInt8(ascii: "\n") {
-            guard ContinuousClock.now < deadline else {
-                throw RunError("the adapter did not answer in \(Self.answerTime); does it flush its output?")
+        let reading: LineChannel.Reading
+        do { reading = try channel.receive(within: Self.answerTime) } catch { throw RunError("the adapter's \(error)") }
+        switch reading {
+        case .silence: throw RunError("the adapter did not answer in \(Self.answerTime); does it flush its output?")
+        case .end: throw RunError("the adapter exited without an answer")
+        case .line(let line):
+            do throws(HistoryError) { return try HistoryValue(json: line) } catch {
+                throw RunError("the adapter's answer is not one line of JSON: \(error)")
             }
-            var poll = SocketPoll()
-            let index = poll.add(descriptor: output.fileHandleForReading.fileDescriptor, reading: true)
-            poll.wait(milliseconds: 1000)
-            guard poll.isReady(index) else { continue }
-            let piece = output.fileHandleForReading.availableData
-            guard !piece.isEmpty else { throw RunError("the adapter exited without an answer") }
-            line += piece
-            guard line.count <= Self.lineBytesMax else { throw RunError("the adapter's answer is longer than 1 MiB") }
         }
-        do throws(HistoryError) { return try HistoryValue(json: line) } catch {
-            throw RunError("the adapter's answer is not one line of JSON: \(error)")
+    }
+}
+
+extension WorkloadClient.Completion {
+    /// Returns `nil` unless the answer of an adapter or a library's program has a known type.
+    init?(answer: HistoryValue) {
+        switch answer["type"]?.text {
+        case "ok": self = .ok(answer["value"] ?? .null)
+        case "fail": self = .fail(answer["error"]?.text ?? "failed")
+        case "info": self = .info(answer["error"]?.text ?? "unknown")
+        default: return nil
         }
     }
 }

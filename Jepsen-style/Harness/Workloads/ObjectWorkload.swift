@@ -22,13 +22,16 @@ final class ObjectWorkload: Workload {
     private static let operationsOfKeys = 240
 
     private let kind: Kind
+    private let amountMax: Int
     private let makeDriver: @Sendable () -> any Driver
     private let operationsCount = Atomic<Int>(0)
     private let finalKeysCount = Atomic<Int>(0)
     private let finalReads = FinalReads()
 
-    init(_ kind: Kind, driver: @escaping @Sendable () -> any Driver) {
+    /// - Parameter amountMax: the most that one operation adds to a counter.
+    init(_ kind: Kind, amountMax: Int = 5, driver: @escaping @Sendable () -> any Driver) {
         self.kind = kind
+        self.amountMax = amountMax
         makeDriver = driver
     }
 
@@ -77,7 +80,7 @@ final class ObjectWorkload: Workload {
         case (.register, 3..<6):
             guard let old = driver.perform(call, client) else { return }
             (call.function, call.argument) = ("cas", .list([old, unique]))
-        case (.counter, 0..<6): (call.function, call.argument) = ("add", .int(Int64(1 + client.random.below(5))))
+        case (.counter, 0..<6): (call.function, call.argument) = ("add", .int(Int64(1 + client.random.below(amountMax))))
         case (.set, 0..<7): (call.function, call.argument) = ("add", unique)
         case (.queue, 0..<5): (call.function, call.argument) = ("enqueue", unique)
         case (.append, let choice):

@@ -35,8 +35,10 @@ package final class WatchWorkload: Workload {
     }
 
     /// Every third client is a watcher, and the others write.
+    static func isWatcher(_ index: Int) -> Bool { index % 3 == 0 }
+
     package func actor(_ index: Int) -> any WorkloadActor {
-        if index % 3 == 0 { return WatchActor(self, after: state.withLock { $0.base }) }
+        if Self.isWatcher(index) { return WatchActor(self, after: state.withLock { $0.base }) }
         state.withLock { $0.writersCount += 1 }
         return ChangeActor(self)
     }

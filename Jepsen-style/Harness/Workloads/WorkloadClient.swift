@@ -188,11 +188,11 @@ package final class WorkloadClient {
 
     /// Records a message received on a stream.
     func deliver(
-        _ function: String, _ value: HistoryValue, key: String? = nil, revision: Int64? = nil, from port: UInt16
+        _ function: String, _ value: HistoryValue, key: String? = nil, revision: Int64? = nil, from port: UInt16? = nil
     ) {
         var event = HistoryEvent(
             .ok, process: .int(Int64(process)), function, value, key: key.map { .text($0) }, revision: revision)
-        event.member = member(at: port)
+        event.member = port.flatMap(member(at:))
         recorder.record(event)
     }
 

@@ -23,6 +23,11 @@ enum Workloads {
         "grpc": "puts through etcd's API by gRPC, sent again when GOAWAY allows it",
         "schedule": "five machines ask to run one job every 5 s, with concord lock --once-per",
         "schedule-retry": "the same with --retry",
+        "library-lock": "programs of --library work under locks",
+        "library-election": "the same with elections",
+        "library-register": "they read, write and compare-and-set, and no write is applied twice",
+        "library-watch": "they watch a subtree across reconnections",
+        "library-service": "they register, drain and follow instances",
     ]
 
     static let names = summaries.map(\.key)
@@ -31,6 +36,11 @@ enum Workloads {
 
     /// Whether the clients are processes of `concord`.
     static func runsTool(_ name: String) -> Bool { name == "jobs" || scheduled.contains(name) }
+
+    /// Whether the clients are programs of `--library`.
+    static func drivesLibrary(_ name: String) -> Bool { name.hasPrefix("library-") }
+
+    static func hasJobs(_ name: String) -> Bool { ["jobs", "library-lock", "library-election"].contains(name) }
 
     /// What the members must serve for a workload, beside the HTTP API.
     static func listeners(_ name: String) -> Set<ConcordTarget.Listener> {
@@ -47,7 +57,9 @@ enum Workloads {
     static func clientsMin(_ name: String) -> Int {
         switch name {
         case "mix": 2 * mixed.count
-        case "jobs": JobLock.seats.count
+        case "jobs", "library-lock", "library-election": JobLock.seats(of: name).count
+        case "library-register", "library-watch": 6
+        case "library-service": 3
         case "schedule", "schedule-retry": ScheduleSite.machinesCount
         case "watch", "topic", "poll", "rights", "lifetime", "zookeeper-watch": 2
         case "reads": ReadsWorkload.Dialect.allCases.count
@@ -55,7 +67,8 @@ enum Workloads {
         }
     }
 
-    static func named(_ name: String) -> any Workload {
+    /// - Parameter library: is `nil` if a history is only checked.
+    static func named(_ name: String, library: LibrarySite? = nil) -> any Workload {
         switch name {
         case "tree": TreeWorkload()
         case "append": ObjectWorkload(.append) { AppendDriver() }
@@ -69,7 +82,10 @@ enum Workloads {
         case "service": ServiceWorkload()
         case "zookeeper": ZooKeeperWorkload()
         case "mix": MixedWorkload(parts: mixed.map { ($0, named($0)) })
-        case "jobs": JobsWorkload()
+        case "jobs", "library-lock", "library-election": JobsWorkload()
+        case "library-register": LibraryRegisterWorkload(site: library)
+        case "library-watch": LibraryWatchWorkload(site: library)
+        case "library-service": LibraryServiceWorkload(site: library)
         case "reads": ReadsWorkload()
         case "poll": PollWorkload()
         case "rights": RightsWorkload()

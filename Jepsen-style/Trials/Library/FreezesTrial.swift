@@ -64,7 +64,7 @@ struct FreezesTrial {
                     try await rival.withLock(path, wait: TrialCluster.recoveryTime) { _ in ObservedTransport.now }
                 }
                 try await Task.sleep(for: delay)
-                proxy.isFrozen = freeze == .network
+                if freeze == .network { proxy.cut() }
                 for member in paused { cluster.members.pause(member) }
                 // A body that is not cancelled wakes up too late, which gives a negative margin.
                 try? await Task.sleep(for: ttl * 2)
@@ -80,7 +80,7 @@ struct FreezesTrial {
         guard let end, let passed = try await passing?.value else {
             throw RunError("the lease was lost before the freeze; this machine needs a longer --ttl")
         }
-        proxy.isFrozen = false
+        if freeze == .network { proxy.mend() }
         cluster.members.resume(leader)
         return Margins(leaseCouldEnd: end.lease - end.cancelled, lockPassed: passed - end.cancelled)
     }

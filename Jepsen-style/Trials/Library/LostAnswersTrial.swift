@@ -9,8 +9,9 @@ struct LostAnswersTrial {
     let increments: Int
 
     func run(on cluster: TrialCluster, _ random: RunRandom, _ report: inout TrialReport) async throws {
-        let proxy = try ClientProxy(to: cluster.ports, brokenPercent: 10, random)
+        let proxy = try ClientProxy(to: cluster.ports, random)
         defer { proxy.stop() }
+        proxy.setLoss(percent: 10)
         let client = try ConcordClient(endpoints: proxy.ports.loopbackURLs)
         defer { client.shutdown() }
         let results: [WriteResult]
@@ -21,7 +22,8 @@ struct LostAnswersTrial {
         }
         let counter = try await client.get(Self.path).node.value?.string ?? "nothing"
         let replayed = results.count(where: \.replayed)
-        report.add("proxy", "\(proxy.counts.requests) requests, \(proxy.counts.broken) connections broken")
+        let counts = proxy.takeCounts()
+        report.add("proxy", "\(counts.requests) requests, \(counts.broken + counts.lostAnswers) connections broken")
         report.add("increments", "\(increments), \(replayed) answered from an earlier attempt")
         report.add("counter", counter)
         if counter != "\(increments)" { report.addViolation("the counter stands at \(counter)") }

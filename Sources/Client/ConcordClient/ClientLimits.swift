@@ -28,6 +28,8 @@ enum ClientLimits {
 
     /// The events that may wait for their handler. Further ones are only counted.
     static let waitingEventsMax = 1000
+    /// Failures at all members count as an outage after this time, which an election does not take.
+    static let outageMilliseconds: Int64 = 2000
 
     // MARK: Host names
 

@@ -61,7 +61,7 @@ public final class ConcordClient: Sendable {
         self.executor = RequestExecutor(
             ring: EndpointRing(endpoints), transport: tokens, session: ClientSession(environment: environment),
             options: try options.checked(), environment: environment, known: KnownCluster(),
-            events: EventReporter(options.onEvent, environment))
+            events: EventReporter(options.onEvent, members: endpoints, environment))
         self.leases = LeasePool(executor: executor, tokens: tokens)
     }
 

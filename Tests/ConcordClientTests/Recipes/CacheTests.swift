@@ -42,4 +42,24 @@ import Testing
         }
         #expect(events == ["[2, 1]", "1", "too_large", "too_large", "timeout", "invalid_path"])
     }
+
+    @Test func `a cache waits for a cluster that is down for as long as it is told to`() async throws {
+        try await VirtualCluster.run(seed: 1) { cluster in
+            let client = cluster.client
+            try await client.put("/c", "1")
+            for member in cluster.members { member.kill() }
+            let start = cluster.now
+            let patient = Task { try await client.cache(of: "/c", wait: nil).snapshot["/c"]?.value }
+            let cancelled = Task { try await client.cache(of: "/c", wait: nil) }
+            await #expect(throws: ConcordError.self) { try await client.cache(of: "/c") }
+            #expect((.seconds(30) ... .seconds(35)).contains(cluster.now - start))
+            await #expect(throws: ConcordError.self) { try await client.cache(of: "/c", wait: .seconds(100)) }
+            #expect((.seconds(130) ... .seconds(140)).contains(cluster.now - start))
+            cancelled.cancel()
+            let error = await #expect(throws: ConcordError.self) { try await cancelled.value }
+            #expect(error?.code == .cancelled)
+            for member in cluster.members { member.restart() }
+            #expect(try await patient.value == "1")
+        }
+    }
 }

@@ -47,11 +47,18 @@ extension ConcordEvent.Kind: CustomStringConvertible {
     /// The raw value.
     public var description: String { rawValue }
 
-    /// A call, lock request or stream has failed at `endpoint` for a `reason`, and is tried again.
+    /// A call, lock request or stream has failed at `endpoint` for a `reason`, and is tried again. Further failures
+    /// at that member are not reported until some request has succeeded.
     public static let retry = Self(rawValue: "retry")
+    /// Every member has failed, the last one at `endpoint`, and no request has succeeded for 2 s. `reason` has each
+    /// member's. An outage is reported once.
+    public static let clusterUnavailable = Self(rawValue: "cluster_unavailable")
+    /// `endpoint` has ended an outage of that many `seconds`.
+    public static let clusterAvailable = Self(rawValue: "cluster_available")
     /// Calls or a lease's renewals are now answered by `endpoint` instead of `previous`.
     public static let memberChanged = Self(rawValue: "member_changed")
-    /// One renewal of `lease` has failed at `endpoint` for a `reason`. Others follow while the lease lasts.
+    /// One renewal of `lease` has failed at `endpoint` for a `reason`. Others follow while the lease lasts, and
+    /// their failures at that member are not reported until some request has succeeded.
     public static let renewalFailed = Self(rawValue: "renewal_failed")
     /// `lease`, or the lock or node at `path`, is lost for a `reason`, and its scope is cancelled.
     public static let leaseLost = Self(rawValue: "lease_lost")

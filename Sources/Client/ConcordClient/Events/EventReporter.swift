@@ -9,6 +9,9 @@ final class EventReporter: Sendable {
         var droppedCount = 0
         /// The member that answered the latest call.
         var member: ConcordEndpoint?
+        /// The latest change of member that a lease's renewals have made.
+        var renewalMove: [ConcordEndpoint] = []
+        var outage: OutageTracker
     }
 
     private let handler: (@Sendable (ConcordEvent) -> Void)?
@@ -16,10 +19,13 @@ final class EventReporter: Sendable {
     private let printsRegistrations: Bool
     /// `nil` in virtual time, where the handler is called directly.
     private let queue: DispatchQueue?
-    private let state = Mutex(State())
+    private let now: @Sendable () -> Duration
+    private let state: Mutex<State>
 
-    init(_ handler: (@Sendable (ConcordEvent) -> Void)?, _ environment: ClientEnvironment) {
+    init(_ handler: (@Sendable (ConcordEvent) -> Void)?, members: [ConcordEndpoint], _ environment: ClientEnvironment) {
         self.handler = handler
+        now = environment.now
+        state = Mutex(State(outage: OutageTracker(members: members)))
         printsRegistrations = handler == nil && environment.hasProcess
         queue = environment.usesThreads ? DispatchQueue(label: "concord-events") : nil
     }
@@ -35,10 +41,19 @@ final class EventReporter: Sendable {
     }
 
     func retrying(_ what: @autoclosure () -> String, at endpoint: ConcordEndpoint, after reason: String) {
-        report(
+        failed(.retry, at: endpoint, reason) {
             ConcordEvent(
-                .retry, .info, "\(what()) failed, and is tried again: \(reason)",
-                ["endpoint": endpoint.description, "reason": reason]))
+                .retry, .info, "\(what()) failed at \(endpoint), and is tried again: \(reason)",
+                ["endpoint": endpoint.description, "reason": reason])
+        }
+    }
+
+    func renewalFailed(of lease: String, at endpoint: ConcordEndpoint, _ reason: String) {
+        failed(.renewalFailed, at: endpoint, reason) {
+            ConcordEvent(
+                .renewalFailed, .warning, "the lease \(lease) was not renewed at \(endpoint): \(reason)",
+                ["lease": lease, "endpoint": endpoint.description, "reason": reason])
+        }
     }
 
     /// Notes the member that has answered a call.
@@ -49,11 +64,38 @@ final class EventReporter: Sendable {
             defer { state.member = member }
             return state.member
         }
+        served(by: member)
         moved("calls", from: previous, to: member)
     }
 
+    /// Notes the member that has renewed a lease. Of many leases that move alike, only the first is reported.
+    func renewed(_ lease: String, at member: ConcordEndpoint, previous: ConcordEndpoint?) {
+        served(by: member)
+        guard handler != nil, let previous, previous != member || previous.preferredAddress != member.preferredAddress,
+            state.withLock({ exchange(&$0.renewalMove, with: [previous, member]) }) != [previous, member]
+        else { return }
+        moved("the renewals of the lease \(lease)", from: previous, to: member)
+    }
+
+    /// Notes that a request or a stream has succeeded, which ends an outage.
+    func served(by member: @autoclosure () -> ConcordEndpoint) {
+        guard handler != nil else { return }
+        let member = member()
+        if let event = state.withLock({ $0.outage.succeed(at: member, now: now) }) { report(event) }
+    }
+
+    private func failed(
+        _ kind: ConcordEvent.Kind, at member: ConcordEndpoint, _ reason: String, _ event: () -> ConcordEvent
+    ) {
+        guard handler != nil else { return }
+        let now = now()
+        let (isNews, outage) = state.withLock { $0.outage.fail(kind, at: member, reason, now: now) }
+        if isNews { report(event()) }
+        if let outage { report(outage) }
+    }
+
     /// Does nothing if there was no member before, or the same one.
-    func moved(_ what: @autoclosure () -> String, from previous: ConcordEndpoint?, to member: ConcordEndpoint) {
+    private func moved(_ what: @autoclosure () -> String, from previous: ConcordEndpoint?, to member: ConcordEndpoint) {
         guard let previous, previous != member || previous.preferredAddress != member.preferredAddress else { return }
         report(
             ConcordEvent(

@@ -151,7 +151,7 @@ final class LeaseKeeper: Sendable {
                     renewal.failures = 0
                     previous = exchange(&renewal.answeredBy, with: endpoint)
                 }
-                executor.events.moved("the renewals of the lease \(lease.id)", from: previous, to: endpoint)
+                executor.events.renewed(lease.id, at: endpoint, previous: previous)
             } catch let error as ConcordError {
                 if let cause = error.leaseLossCause { lease.lose(because: cause) }
                 lease.noteFailure("\(error.code.rawValue): \(error.detail)")
@@ -170,10 +170,7 @@ final class LeaseKeeper: Sendable {
 
     private func reportFailure(of lease: KeptLease, at endpoint: ConcordEndpoint, _ reason: String) {
         guard lease.lossCause == nil, leases.contains(where: { $0 === lease }) else { return }
-        executor.events.report(
-            ConcordEvent(
-                .renewalFailed, .warning, "the lease \(lease.id) was not renewed at \(endpoint): \(reason)",
-                ["lease": lease.id, "endpoint": endpoint.description, "reason": reason]))
+        executor.events.renewalFailed(of: lease.id, at: endpoint, reason)
     }
 
     /// Sends a keep-alive. If something that the lease owns has changed, the renewal counts only once a read has shown

@@ -5,7 +5,13 @@ extension ConcordClient {
     /// - Parameter bytesMax: the cache fails with `tooLarge` once `CacheSnapshot.bytesCount` exceeds this.
     /// - Throws: `tooLarge`, or the same errors as `watch`.
     public func cache(of path: String, bytesMax: Int = 256 << 20) async throws(ConcordError) -> Cache {
-        let cache = Cache(path, bytesMax: bytesMax, client: self)
+        try await cache(of: path, bytesMax: bytesMax, wait: executor.options.timeout)
+    }
+
+    /// Loads and follows a subtree as the method without `wait` does, but waits for a cluster that is unavailable.
+    /// - Parameter wait: for how long; `nil` waits until the task is cancelled.
+    public func cache(of path: String, bytesMax: Int = 256 << 20, wait: Duration?) async throws(ConcordError) -> Cache {
+        let cache = Cache(path, bytesMax: bytesMax, wait: wait, client: self)
         var loading = cache.snapshots.makeAsyncIterator()
         _ = try await loading.next()
         return cache
@@ -28,12 +34,13 @@ public final class Cache: Sendable {
     private let executor: RequestExecutor
     private let follower: Task<Void, Never>
 
-    fileprivate init(_ path: String, bytesMax: Int, client: ConcordClient) {
+    fileprivate init(_ path: String, bytesMax: Int, wait: Duration?, client: ConcordClient) {
         self.path = path
         executor = client.executor
         let updates = ConcordSequence<WatchUpdate> {
             var source = WatchSource(client.executor, path: path, scope: .subtree, after: nil)
             source.stateBytesMax = bytesMax
+            source.patience = wait
             return source
         }
         // The task is detached so that it does not inherit the creator's lease scope, which may end first.

@@ -87,7 +87,7 @@ struct LatestSource<Element: Equatable & Sendable>: ElementSource {
             return nil
         }
         if reply.status == 200 {
-            pace.reset()
+            noteSuccess()
             cluster = reply.cluster ?? cluster
             let element = try decode(reply)
             known = reply.position.revision
@@ -95,7 +95,7 @@ struct LatestSource<Element: Equatable & Sendable>: ElementSource {
         }
         let problem = ReplyProblem(reply, isRead: true)
         if problem.error.code == .notFound, let missing {
-            pace.reset()
+            noteSuccess()
             known = reply.position.revision
             cluster = reply.cluster ?? cluster
             return missing
@@ -108,6 +108,11 @@ struct LatestSource<Element: Equatable & Sendable>: ElementSource {
         try await executor.pause(
             &pace, retrying: "a long poll", after: problem.error.description, atLeast: problem.retryAfter)
         return nil
+    }
+
+    private mutating func noteSuccess() {
+        pace.reset()
+        executor.events.served(by: executor.ring[pace.member])
     }
 }
 

@@ -20,6 +20,8 @@ struct WatchSource: ElementSource {
     /// The limit on `nodes`, measured like `CacheSnapshot.bytesCount`.
     var stateBytesMax = Int.max
     private var stateBytes = 0
+    /// How long an outage may delay the first message; `nil` for no limit.
+    var patience: Duration?
 
     init(
         _ executor: RequestExecutor, path: String, scope: WatchScope, after revision: UInt64?, of cluster: String? = nil
@@ -36,10 +38,11 @@ struct WatchSource: ElementSource {
         self.cluster = revision == nil ? nil : cluster
         self.throwsAtGap = revision != nil
         self.pace = RetryPace(executor.ring)
+        self.patience = executor.options.timeout
     }
 
     mutating func next() async throws(ConcordError) -> WatchUpdate {
-        let deadline = executor.environment.now() + executor.options.timeout
+        let start = executor.environment.now()
         while true {
             if Task.isCancelled { throw ConcordError(.cancelled, detail: "the task was cancelled") }
             let stream = try openStream()
@@ -51,23 +54,23 @@ struct WatchSource: ElementSource {
                 guard document.message != .noLeader else {
                     // This member may be partitioned from the leader, so try another.
                     try await reconnect(
-                        after: ConcordError(.noLeader, detail: "the member knows of no leader"), deadline)
+                        after: ConcordError(.noLeader, detail: "the member knows of no leader"), start)
                     continue
                 }
                 hasBegun = true
                 cluster = stream.cluster ?? cluster
                 if let update = try await handle(document.message) { return update }
             case .ended(let result):
-                try await reconnect(after: try reason(result), deadline)
+                try await reconnect(after: try reason(result), start)
             }
         }
     }
 
     /// Moves on to the next member. An outage is an error only if the watch has not received any message yet.
-    private mutating func reconnect(after error: ConcordError, _ deadline: Duration) async throws(ConcordError) {
+    private mutating func reconnect(after error: ConcordError, _ start: Duration) async throws(ConcordError) {
         stream = nil
         let wereAllAsked = pace.failures + 1 >= executor.ring.count
-        if !hasBegun, wereAllAsked, executor.environment.now() >= deadline { throw error }
+        if !hasBegun, wereAllAsked, let patience, executor.environment.now() - start >= patience { throw error }
         try await executor.pause(&pace, retrying: "the watch of \(path)", after: error.description)
     }
 
@@ -103,12 +106,12 @@ struct WatchSource: ElementSource {
             nodes.append(node)
         case .synced(let revision):
             guard known == nil else { break }
-            pace.reset()
+            noteSuccess()
             known = revision
             defer { nodes = [] }
             return .state(nodes, revision: revision)
         case .events(let events):
-            pace.reset()
+            noteSuccess()
             guard events.revision > known ?? 0 else { break }
             changes += events.events.map(NodeChange.init)
             guard events.isLast else { break }
@@ -116,7 +119,7 @@ struct WatchSource: ElementSource {
             defer { changes = [] }
             return .changes(changes, revision: events.revision)
         case .progress(let revision):
-            pace.reset()
+            noteSuccess()
             if let known { self.known = max(known, revision) }
         case .end(let reason, let revision):
             stream = nil
@@ -132,6 +135,11 @@ struct WatchSource: ElementSource {
             break
         }
         return nil
+    }
+
+    private mutating func noteSuccess() {
+        pace.reset()
+        executor.events.served(by: executor.ring[pace.member])
     }
 
     /// Restarts the watch from the full state after a gap, or throws if the caller asked for changes only.

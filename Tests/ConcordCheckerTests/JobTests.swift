@@ -75,7 +75,8 @@ import Testing
         story.job(1, writes: [3500, last])
         story.job(2, writes: [9000, 9100])
         story.note("cut", ["route": .int(Int64(route))], 4000...mended)
-        #expect(story.explanation.contains(isValid ? "valid" : "was cut off at 4.000 s, so its lease could end at 7.000 s"))
+        #expect(
+            story.explanation.contains(isValid ? "valid" : "was cut off at 4.000 s, so its lease could end at 7.000 s"))
         #expect(JobChecker.coverage(story.lines.operations)?.cutOff == (route == 0 && mended > 7000 ? 1 : 0))
     }
 

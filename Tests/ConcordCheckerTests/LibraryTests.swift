@@ -25,7 +25,9 @@ import Testing
         }
 
         mutating func look(_ ids: [String], at time: Int, calmSince: Int = 0) {
-            let result = HistoryValue.fields(["ids": .list(ids.map { .text($0) }), "calm_ms": .number(time - calmSince)])
+            let result = HistoryValue.fields([
+                "ids": .list(ids.map { .text($0) }), "calm_ms": .number(time - calmSince),
+            ])
             lines.call("lookup", key: .text("web"), result, from: time, to: time)
         }
 
@@ -156,7 +158,9 @@ import Testing
 
         mutating func changes(_ revisions: [Int], isResumed: Bool = false, process: String = "w") {
             for revision in revisions {
-                let put = HistoryValue.fields(["type": .text("put"), "path": .text("/w/a"), "value": .text("\(revision)")])
+                let put = HistoryValue.fields([
+                    "type": .text("put"), "path": .text("/w/a"), "value": .text("\(revision)"),
+                ])
                 deliver(
                     .fields([
                         "type": .text("events"), "revision": .number(revision), "events": .list([put]),
@@ -184,7 +188,9 @@ import Testing
         #expect(story.verdict.contains(verdict))
     }
 
-    @Test(arguments: [(8, true, "valid"), (7, true, "still had the changes"), (2, true, "still had"), (7, false, "valid")])
+    @Test(arguments: [
+        (8, true, "valid"), (7, true, "still had the changes"), (2, true, "still had"), (7, false, "valid"),
+    ])
     func `only a compaction or a new program brings the full state again`(at: Int, isRepeated: Bool, verdict: String) {
         var story = Story()
         story.state(at: 3)

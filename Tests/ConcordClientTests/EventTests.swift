@@ -75,7 +75,9 @@ import Testing
             }
             try await cluster.wait(.seconds(10))
             for member in cluster.members.prefix(dead) { member.kill() }
-            process.start { client in while !Task.isCancelled { _ = try? await client.put("/k", "1") ; try await cluster.wait(.seconds(1)) } }
+            process.start { client in
+                while !Task.isCancelled { _ = try? await client.put("/k", "1"); try await cluster.wait(.seconds(1)) }
+            }
             try await cluster.wait(.seconds(40))
             #expect(log.kinds.count { $0 == .clusterUnavailable } == 1 && !log.kinds.contains(.clusterAvailable))
             for member in cluster.members.prefix(dead) { member.restart() }
@@ -87,7 +89,8 @@ import Testing
         #expect(endpoints.allSatisfy { outages[0].message.contains($0) })
         #expect(outages[1].metadata["seconds"].flatMap { Int($0) }.map((35...45).contains) == true)
         #expect(log.events.count <= 20, "\(log.events)")
-        #expect(log.events.allSatisfy { event in event.metadata["endpoint"].map { event.message.contains($0) } == true })
+        #expect(
+            log.events.allSatisfy { event in event.metadata["endpoint"].map { event.message.contains($0) } == true })
     }
 
     @Test func `a client that only watches learns of the end of an outage`() async throws {

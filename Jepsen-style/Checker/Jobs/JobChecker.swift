@@ -73,7 +73,9 @@ extension JobHistory {
 
     /// The jobs whose leases no holder could count on at the end of a cut.
     private func cutOff(by cut: Period) -> [Int] {
-        jobs.indices.filter { jobs[$0]["route"] == cut.operation.argument["route"] && cut.start + jobs[$0].ttl < cut.end }
+        jobs.indices.filter {
+            jobs[$0]["route"] == cut.operation.argument["route"] && cut.start + jobs[$0].ttl < cut.end
+        }
     }
 
     /// Finds a job that worked when its lease could have ended, whether or not it had.

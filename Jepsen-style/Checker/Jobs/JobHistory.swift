@@ -94,7 +94,9 @@ struct JobHistory {
     /// The time in which a strike lets a job work beside its successor, or `nil` if it allows no overlap.
     func exception(_ strike: Period, for job: Job) -> ClosedRange<Int64>? {
         // A job that checks its lease before each write may only deliver one late.
-        if strike.name == "freeze" { return strike.start...(job["checks"] == .bool(true) ? strike.start : strike.end + job.ttl) }
+        if strike.name == "freeze" {
+            return strike.start...(job["checks"] == .bool(true) ? strike.start : strike.end + job.ttl)
+        }
         guard Self.takingFaults.contains(strike.name) else { return nil }
         let reaction = job.ttl / 3 + job.ttl / 10 + JobChecker.allowance
         var reachable = strike.end

@@ -40,7 +40,8 @@ package enum RegistrationChecker {
 
     private static func coverage(of services: [FollowedService]) -> Coverage {
         func sum(_ part: (Coverage) -> Int) -> Int { services.reduce(0) { $0 + part($1.coverage) } }
-        return Coverage(steady: sum(\.steady), returns: sum(\.returns), drains: sum(\.drains), followed: sum(\.followed))
+        return Coverage(
+            steady: sum(\.steady), returns: sum(\.returns), drains: sum(\.drains), followed: sum(\.followed))
     }
 }
 
@@ -64,7 +65,9 @@ private struct FollowedService {
         var drain: (operation: RecordedOperation, time: Int64)?
         var stop: (operation: RecordedOperation, time: Int64)?
 
-        func isSteady(at time: Int64, calmSince: Int64) -> Bool { time - calmSince >= ttl + RegistrationChecker.recovery }
+        func isSteady(at time: Int64, calmSince: Int64) -> Bool {
+            time - calmSince >= ttl + RegistrationChecker.recovery
+        }
     }
 
     private(set) var coverage = RegistrationChecker.Coverage()
@@ -113,7 +116,8 @@ private struct FollowedService {
         case "lookup" where operation.outcome == .ok:
             let time = try Self.time(of: operation)
             let calm = try Self.duration("calm_ms", in: operation.result, operation)
-            return look(Lookup(operation: operation, time: time, ids: try Self.ids(in: operation), calmSince: time - calm))
+            return look(
+                Lookup(operation: operation, time: time, ids: try Self.ids(in: operation), calmSince: time - calm))
         case "settle": return settle(operation)
         default: break
         }

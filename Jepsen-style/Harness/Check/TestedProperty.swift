@@ -47,7 +47,9 @@ extension TestedProperty {
     static func all(of workload: any Workload, named name: String, in history: History) -> [TestedProperty] {
         if let parts = (workload as? LibraryRegisterWorkload)?.parts.histories(in: history) {
             let counted = parts[1].history.operations.count { $0.function == "read" && $0.outcome == .ok }
-            return all(of: .casRegister, in: parts[0].history) + [.init("a node's version counts each write once", counted)]
+            return all(of: .casRegister, in: parts[0].history) + [
+                .init("a node's version counts each write once", counted)
+            ]
         }
         guard name == "mix", let mixed = workload as? MixedWorkload else { return all(ofWorkload: name, in: history) }
         return (mixed.histories(in: history) ?? []).flatMap { part in

@@ -104,7 +104,9 @@ struct JobPrograms: Sendable {
             return
         }
         concord = try RunCommand.program("concord", at: options.tool)
-        func obstacle(_ shape: JobShape) -> String? { shape.isWrapped ? nil : LibraryCommand.obstacle(to: shape.rawValue) }
+        func obstacle(_ shape: JobShape) -> String? {
+            shape.isWrapped ? nil : LibraryCommand.obstacle(to: shape.rawValue)
+        }
         let wanted = JobShape.ofJobs.filter { options.shapes?.contains($0.rawValue) ?? true }
         shapes = wanted.filter { obstacle($0) == nil }
         skipped = wanted.compactMap { shape in obstacle(shape).map { "the shape \(shape): \($0)" } }

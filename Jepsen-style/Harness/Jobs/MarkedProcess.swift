@@ -22,7 +22,9 @@ final class MarkedProcess: Sendable {
         try self.init(command, mark: mark, ports: ports, directory: directory, streams: .file(output), log: log)
     }
 
-    init(_ command: [String], mark: String, ports: [UInt16], directory: String, streams: Streams, log: FileHandle) throws {
+    init(_ command: [String], mark: String, ports: [UInt16], directory: String, streams: Streams, log: FileHandle)
+        throws
+    {
         self.mark = mark
         var environment = ProcessInfo.processInfo.environment.filter {
             !$0.key.hasPrefix("CONCORD_") && !$0.key.lowercased().hasSuffix("_proxy")

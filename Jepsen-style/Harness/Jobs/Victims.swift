@@ -8,7 +8,8 @@ struct Victims {
 
     /// - Parameter spareSeconds: by how much a job must be planned to outlast a lease that begins now.
     init(
-        among locks: [JobLock], countMax: Int = 2, spareSeconds: Int = 1, _ context: FaultContext, _ site: JobSite, _ random: inout RunRandom,
+        among locks: [JobLock], countMax: Int = 2, spareSeconds: Int = 1, _ context: FaultContext, _ site: JobSite,
+        _ random: inout RunRandom,
         where fits: (JobLedger.Job) -> Bool = { _ in true }
     ) {
         self.site = site

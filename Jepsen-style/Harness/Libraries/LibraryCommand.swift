@@ -19,7 +19,8 @@ enum LibraryCommand {
                 ? nil : "is not one of \(names.joined(separator: ", ")), nor the path of an executable"
         }
         if HostTools.program(source.tool) == nil { return "needs \(source.tool)" }
-        return HostTools.bundled("libraries/\(source.file)") == nil ? "needs Jepsen-style/libraries/\(source.file)" : nil
+        return HostTools.bundled("libraries/\(source.file)") == nil
+            ? "needs Jepsen-style/libraries/\(source.file)" : nil
     }
 
     /// Returns the words that start the program. One in Go is built in `directory`.

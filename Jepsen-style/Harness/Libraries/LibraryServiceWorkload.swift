@@ -158,7 +158,9 @@ private final class ServiceOwner: WorkloadActor {
             let label = client.calm(effect).flatMap { cluster in
                 site.calmPeriod(of: seats.registrar).map { "\(cluster.json)/\($0)" }
             }
-            if label == nil || label != calm.label || client.recorder.time - calm.last > Self.gapMax { calm.since = sent }
+            if label == nil || label != calm.label || client.recorder.time - calm.last > Self.gapMax {
+                calm.since = sent
+            }
             calm = (label, calm.since, sent)
             return effect.reading(missing: .object(["ids": .list([]), "calm_ms": .int(0)])) { document in
                 let ids = (document["instances"]?.list ?? []).compactMap { $0["id"] }
@@ -187,7 +189,9 @@ private final class ServiceOwner: WorkloadActor {
         return "\(kind)-\(namesCount)"
     }
 
-    private func note(_ function: String, _ client: WorkloadClient, _ fields: KeyValuePairs<String, HistoryValue?> = [:]) {
+    private func note(
+        _ function: String, _ client: WorkloadClient, _ fields: KeyValuePairs<String, HistoryValue?> = [:]
+    ) {
         client.perform(function, key: service, .object(fields), isPaced: false) { .ok() }
     }
 }

@@ -103,7 +103,8 @@ final class LibrarySite: Sendable {
                 let channel = LineChannel()
                 let process = try MarkedProcess(
                     command + arguments, mark: "\(directory)/\(state.startsCount).library",
-                    ports: proxy.ports.shuffled(using: &random), directory: directory, streams: .lines(channel), log: log)
+                    ports: proxy.ports.shuffled(using: &random), directory: directory, streams: .lines(channel),
+                    log: log)
                 state.seats[seat]?.program = LibraryProcess(arguments, channel, process)
                 return state.seats[seat]?.program
             } catch {

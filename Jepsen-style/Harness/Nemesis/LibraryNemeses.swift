@@ -83,7 +83,8 @@ enum LibraryNemesis: String, Nemesis {
                 site.note("outage", ["route": .int(Int64(route))], from: asked)
                 victims.unclaim()
                 let wouldGoOn = job.plannedEnd > start + Int64(ttl * 1.1 / .nanoseconds(1))
-                return evidence("holders cut off after a late answer", wouldGoOn ? proxy.counts.lateRenewals - lateBefore : 0)
+                return evidence(
+                    "holders cut off after a late answer", wouldGoOn ? proxy.counts.lateRenewals - lateBefore : 0)
             })
     }
 }

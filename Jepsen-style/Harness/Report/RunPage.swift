@@ -57,6 +57,7 @@ package struct RunPage {
             lines.append("Checked: \(run.text("checked")).")
         }
         if !run.text("summary").isEmpty { lines.append("Covered: \(run.text("summary")).") }
+        lines += run.texts("subjects").map { "Subject: \($0)." }
         lines += run.texts("skipped").map { "Skipped \($0)" }
         return """
             <section class="verdict \(run.verdict.rawValue)"><h2>\(run.verdict.rawValue.capitalized)</h2>
@@ -65,7 +66,7 @@ package struct RunPage {
     }
 
     private var recovery: Markup {
-        let successes = operations.filter { $0.kind == .ok && !$0.isExternal }
+        let successes = operations.filter { $0.kind == .ok && !$0.recorded.isExternal }
             .map { (start: $0.start, end: $0.end ?? $0.start) }.sorted { $0.end < $1.end }
         let rows: [[Markup]] = run.faults.map { fault in
             var previous = fault.start

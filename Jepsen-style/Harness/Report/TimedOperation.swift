@@ -51,12 +51,6 @@ struct TimedOperation {
 
     var latency: Double? { kind == .delivery ? nil : end.map { $0 - start } }
 
-    /// Whether the operation was no request to the cluster, so that its success says nothing about recovery.
-    var isExternal: Bool {
-        recorded.function == "fenced-write" && recorded.argument["lock"] == nil
-            || ["fault", "strike", "outage"].contains(recorded.function)
-    }
-
     var request: String {
         var words = [recorded.function]
         if let key = recorded.key { words.append(key.text ?? key.json) }
@@ -89,4 +83,12 @@ extension Double {
 
     /// This many seconds, in a suitable unit.
     var durationText: String { self >= 1 ? "\(fixed(2)) s" : "\((self * 1000).fixed(self < 0.01 ? 2 : 0)) ms" }
+}
+
+extension RecordedOperation {
+    /// Whether the operation was no request to the cluster, so that its success says nothing about it.
+    var isExternal: Bool {
+        function == "fenced-write" && argument["lock"] == nil || function.hasPrefix("instance-")
+            || ["fault", "strike", "outage", "cut", "follow", "settle"].contains(function)
+    }
 }

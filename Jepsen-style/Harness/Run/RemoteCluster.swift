@@ -1,6 +1,7 @@
 import ConcordChecker
 package import ConcordCommandLine
 import Foundation
+import Synchronization
 
 /// A cluster that the user runs. Clients address its members by their position in `--endpoints` in place of a port.
 package struct RemoteCluster: Sendable {
@@ -18,6 +19,11 @@ package struct RemoteCluster: Sendable {
     private let name = "concord-jepsen-" + String(UInt64.random(in: 1 << 60 ... .max), radix: 16)
     private let token: String?
     private let transport: Send
+    private let failures = FailureCount()
+
+    private final class FailureCount: Sendable {
+        let count = Atomic(0)
+    }
 
     init(_ options: RemoteOptions, connect: Connect) throws {
         endpoints = options.endpoints
@@ -43,7 +49,39 @@ package struct RemoteCluster: Sendable {
         // The cluster remembers the keys of earlier runs.
         request.headers = request.headers.map { $0.name == "Idempotency-Key" ? ($0.name, "\(name)-\($0.value)") : $0 }
         if let token { request.headers.append(("Authorization", "Bearer \(token)")) }
-        return transport(request, member, time)
+        let reply = transport(request, member, time)
+        if reply.isFailureOfMember { failures.count.add(1, ordering: .relaxed) }
+        return reply
+    }
+
+    /// The requests that a member has failed so far. A refusal by the state or by a quota is not among them.
+    var failuresCount: Int { failures.count.load(ordering: .relaxed) }
+
+    /// Says which cluster and which builds are tested, as far as the token may know.
+    func describe() -> [String] {
+        var id: String?
+        if case .answered(let answer) = send(read, to: 0, within: .seconds(5)) {
+            id = answer.headers["concord-cluster"]
+        }
+        let members = endpoints.indices.map { member -> String in
+            let head = "m\(member + 1) is \(endpoints[member])"
+            guard let status = status(of: member) else {
+                return "\(head), whose name, version and role are unknown; the token needs cluster:read"
+            }
+            let facts = ["name", "version", "build", "role"].map { "\($0) \(status[$0]?.text ?? "unknown")" }
+            return "\(head): \(facts.joined(separator: ", "))"
+        }
+        return ["the cluster is \(id ?? "unnamed")"] + members
+    }
+
+    /// The position of the member that says it leads; `nil` if none does, or the token may not ask.
+    var leader: Int? { endpoints.indices.first { status(of: $0)?["role"] == .text("leader") } }
+
+    private func status(of member: Int) -> HistoryValue? {
+        guard case .done(let answer) = send(.init("GET", "/v1/status"), to: member, within: .seconds(5)).effect else {
+            return nil
+        }
+        return answer.document
     }
 
     /// Creates `root`, and checks that every endpoint serves it.
@@ -90,6 +128,13 @@ package struct RemoteCluster: Sendable {
         case .answered(let answer): answer.document["detail"]?.text ?? "status \(answer.status)"
         case .unsent(let reason), .unanswered(let reason): reason
         }
+    }
+}
+
+extension Reply {
+    fileprivate var isFailureOfMember: Bool {
+        guard case .answered(let answer) = self else { return true }
+        return [408, 500, 502, 503, 504].contains(answer.status)
     }
 }
 

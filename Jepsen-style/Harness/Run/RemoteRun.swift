@@ -18,6 +18,8 @@ final class RemoteRun: Sendable {
     private let isInterrupted = RunSignal()
     /// The member whose fault is not healed yet. The lock is held while one of the user's commands runs.
     private let faulty = Mutex<Int?>(nil)
+    /// The faults with an effect whose member was known to lead.
+    private let leaderFaultsCount = Atomic(0)
 
     init(_ options: RunOptions, _ remote: RemoteOptions, cluster: RemoteCluster, directory: String) throws {
         self.options = options
@@ -34,11 +36,15 @@ final class RemoteRun: Sendable {
         do {
             try cluster.prepare()
             try workload.prepare(client(options.clientsCount))
+            report.subjects = cluster.describe()
             StandardStream.error.write("working     below \(cluster.root)\n")
             exercise(&report)
             // The thread that handles the interruption ends the process.
             while isInterrupted.isSet { Thread.sleep(forTimeInterval: 1) }
             if !cleanUp(within: FaultContext.recoveryTime) { report.failures.append(leftover) }
+            report.properties = [
+                .init("the cluster recovers from a fault of its leader", leaderFaultsCount.load(ordering: .relaxed))
+            ]
             report.check(recorder, with: workload)
         } catch {
             report.failures.append("\(error)")
@@ -97,7 +103,11 @@ final class RemoteRun: Sendable {
         stepsEnd.wait(for: options.time / 10)
         if remote.fault != nil { try recorder.waitForStake { .now >= end || stepsEnd.isSet } }
         while let command = remote.fault, .now < end, !stepsEnd.isSet {
-            try strike(command, member: random.below(cluster.endpoints.count), for: random.duration(2...5))
+            let leader = cluster.leader
+            let drawn = random.below(cluster.endpoints.count)
+            // The loss of the leader matters most, so it comes first.
+            let member = recorder.faults.isEmpty ? leader ?? drawn : drawn
+            try strike(command, member: member, isLeader: member == leader, for: random.duration(2...5))
             // The next fault must not meet a member that is still down, or together they could cost the quorum.
             guard !stepsEnd.isSet, cluster.waitUntilServing().isEmpty else { return }
             stepsEnd.wait(for: min(random.duration(2...5), end - .now))
@@ -106,11 +116,11 @@ final class RemoteRun: Sendable {
         eventually(within: options.time * 3) { stepsEnd.isSet || recorder.counts.ok >= options.operationsMin }
     }
 
-    private func strike(_ command: String, member: Int, for duration: Duration) throws {
-        let before = recorder.counts
+    private func strike(_ command: String, member: Int, isLeader: Bool, for duration: Duration) throws {
+        let before = cluster.failuresCount
         var record = FaultRecord(
             name: Self.faultName, start: recorder.time, end: 0, members: ["m\(member + 1)"],
-            description: "--fault for \(cluster.endpoints[member])")
+            description: "--fault for \(cluster.endpoints[member])\(isLeader ? ", the leader" : "")")
         recorder.record(fault: record.name, .text(record.description), isCounted: true)
         let injection = Result {
             try faulty.withLock { faulty in
@@ -123,10 +133,9 @@ final class RemoteRun: Sendable {
         }
         try heal()
         try injection.get()
-        let after = recorder.counts
         record.end = recorder.time
-        record.effect = evidence(
-            "operations without a result", after.failed + after.unknown - before.failed - before.unknown)
+        record.effect = evidence("requests that a member failed", cluster.failuresCount - before)
+        if isLeader, record.effect != nil { leaderFaultsCount.add(1, ordering: .relaxed) }
         recorder.record(healed: record)
     }
 
@@ -141,19 +150,26 @@ final class RemoteRun: Sendable {
         let process = Process()
         let endpoint = cluster.endpoints[member]
         process.executableURL = URL(fileURLWithPath: "/bin/sh")
-        process.arguments = ["-c", "exec >>\"$0\" 2>&1\n\(command)", directory + "/faults.log"]
+        // Foundation sees no exit while a background process of the command lives, so the status goes through a file.
+        let statusFile = directory + "/command.status"
+        defer { try? FileManager.default.removeItem(atPath: statusFile) }
+        let script = "exec >>\"$0\" 2>&1; /bin/sh -c \"$1\"; echo $? >\"$2\""
+        process.arguments = ["-c", script, directory + "/faults.log", command, statusFile]
         process.environment = ProcessInfo.processInfo.environment.merging([
             "MEMBER_INDEX": "\(member)", "MEMBER_HOST": endpoint.address.host, "MEMBER_URL": "\(endpoint)",
         ]) { $1 }
         process.standardInput = FileHandle.nullDevice
         try process.runAlone()
-        guard eventually(within: .seconds(300), { !process.isRunning }) else {
-            kill(process.processIdentifier, SIGKILL)
+        var status: String { HostTools.text(of: statusFile).trimmingCharacters(in: .newlines) }
+        guard eventually(within: .seconds(300), { !status.isEmpty || !process.isRunning }) else {
+            // The shell leads a process group, which has the command.
+            if kill(-process.processIdentifier, SIGKILL) != 0 { kill(process.processIdentifier, SIGKILL) }
             throw RunError("the command of \(flag) did not end within five minutes")
         }
-        guard process.terminationStatus == 0 else {
+        guard status == "0" else {
             throw RunError(
-                "the command of \(flag) ended with \(process.terminationStatus); see \(directory)/faults.log")
+                "the command of \(flag) ended with \(status.isEmpty ? "a signal" : status); see \(directory)/faults.log"
+            )
         }
     }
 }

@@ -129,7 +129,8 @@ package struct RunCommand {
         let kind = NemesisKind.all.first { $0.isForLibraries && faults.contains($0.name) }
         guard kind != nil || arguments[RunDeclaration.library] != nil else { return nil }
         let workloads = Workloads.names.filter(Workloads.drivesLibrary).joined(separator: ", ")
-        throw RunError("\(kind.map { "the fault '\($0.name)'" } ?? "--library") needs one of the workloads \(workloads)")
+        throw RunError(
+            "\(kind.map { "the fault '\($0.name)'" } ?? "--library") needs one of the workloads \(workloads)")
     }
 
     static func library(_ arguments: ParsedArguments) throws -> String? {

@@ -53,7 +53,9 @@ enum RunDeclaration {
         help:
             "With --endpoints: a token with kv:write below --prefix; lock also needs kv:admin, locks:write and leases:write."
     )
-    static let caFile = OptionalFlag("ca-file", .path(), help: "With --endpoints: the authorities that verify https.")
+    static let caFile = OptionalFlag(
+        "ca-file", environment: "CONCORD_CA_FILE", .path(), help: "With --endpoints: the authorities that verify https."
+    )
     static let fault = OptionalFlag(
         "fault", .path("COMMAND"),
         help: "With --endpoints: a shell command that harms the member in $MEMBER_INDEX, $MEMBER_HOST and $MEMBER_URL.")

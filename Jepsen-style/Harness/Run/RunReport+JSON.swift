@@ -28,6 +28,7 @@ extension RunReport {
             "started": .text(started.ISO8601Format()), "command": .text(options.command),
             "began": .int(began), "ended": .int(ended), "verdict": .text(label.lowercased()), "operations": operations,
             "faults": .list(faults.map(Self.document)), "skipped": Self.list(skipped), "problems": Self.list(problems),
+            "subjects": Self.list(scope),
             "failures": Self.list(reasons), "violation": violation, "summary": summary.map(HistoryValue.text),
             "checked": code == .success ? .text(checked) : nil, "properties": .list(properties.map(Self.document)),
         ])

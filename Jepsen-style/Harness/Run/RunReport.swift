@@ -14,6 +14,8 @@ struct RunReport {
     var counts = HistoryRecorder.Counts()
     var faults: [FaultRecord] = []
     var skipped: [String] = []
+    /// The cluster and its members, if the harness has not started them itself.
+    var subjects: [String] = []
     var verdict = Verdict.unknown("the history was not checked")
     var history: History?
     var summary: String?
@@ -33,6 +35,14 @@ struct RunReport {
 
     var label: String { code == .success ? "valid" : code == .failure ? "VIOLATED" : "unknown" }
 
+    /// What a run on the user's cluster has tested, and which of its operations say nothing about that cluster.
+    var scope: [String] {
+        guard options.remote != nil else { return [] }
+        let external = history?.operations.count { $0.outcome == .ok && $0.isExternal } ?? 0
+        guard external > 0 else { return subjects }
+        return subjects + ["\(external) of the ok operations went to a resource in the harness, and not to the cluster"]
+    }
+
     var text: String {
         let seconds = Double(ended - began) / 1e9
         let rate = Int(Double(counts.ok) / max(seconds, 0.001))
@@ -42,6 +52,7 @@ struct RunReport {
             operations  \(counts.ok) ok (\(rate) a second), \(counts.failed) failed, \(counts.unknown) unknown
 
             """
+        for subject in scope { text += "subject     \(subject.printable)\n" }
         if counts.deliveries > 0 { text += "deliveries  \(counts.deliveries)\n" }
         if let sizes = ClusterSizes(options) { text += "sizes       \(sizes)\n" }
         if let summary { text += "covered     \(summary)\n" }

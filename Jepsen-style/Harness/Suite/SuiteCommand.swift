@@ -12,7 +12,8 @@ package struct SuiteCommand {
             let seed = RunCommand.seed(arguments)
             let adapter = try RunCommand.adapter(arguments)
             let library = try RunCommand.library(arguments)
-            let plan = library == nil ? SuitePlan.runs(of: name, seed: seed) : SuitePlan.libraryRuns(of: name, seed: seed)
+            let plan =
+                library == nil ? SuitePlan.runs(of: name, seed: seed) : SuitePlan.libraryRuns(of: name, seed: seed)
             var runs = try selected(from: plan)
             var skipped: Set<String> = []
             for index in runs.indices {
@@ -54,7 +55,8 @@ package struct SuiteCommand {
                 rate: arguments[SuiteDeclaration.rate],
                 operationsMin: isPaced ? 0 : arguments[RunDeclaration.operationsMin] / divisor,
                 checkSeconds: arguments[JepsenDeclaration.seconds],
-                program: arguments[RunDeclaration.program], oldProgram: oldProgram, tool: arguments[RunDeclaration.tool],
+                program: arguments[RunDeclaration.program], oldProgram: oldProgram,
+                tool: arguments[RunDeclaration.tool],
                 library: arguments[RunDeclaration.library]
             )
             return SuiteRunner.Run(number: index + 1, options: options)

@@ -66,7 +66,9 @@ package enum SuitePlan {
     /// The runs of a library: the quick suite has the first of each workload, and the full suite all.
     private static let library: KeyValuePairs = [
         "library-lock": ["library-cut release", "library-pause evict", "library-kill revoke", "lost-answers"],
-        "library-election": ["library-pause kill-one", "library-cut", "release revoke evict", "library-kill lost-answers"],
+        "library-election": [
+            "library-pause kill-one", "library-cut", "release revoke evict", "library-kill lost-answers",
+        ],
         "library-register": ["lost-answers library-kill pause", "lost-answers", "library-cut library-pause"],
         "library-watch": ["lost-answers partition", "library-cut", "library-kill library-pause"],
         "library-service": ["library-cut", "library-pause", "library-kill lost-answers"],
@@ -103,8 +105,10 @@ package enum SuitePlan {
         for (workload, faults) in singles {
             for fault in faults.split(separator: " ") { add(workload, [String(fault)]) }
         }
-        let workloads = Workloads.names.filter { !Workloads.runsTool($0) && !Workloads.drivesLibrary($0) && $0 != "grpc" }
-            .shuffled(using: &random)
+        let workloads = Workloads.names.filter {
+            !Workloads.runsTool($0) && !Workloads.drivesLibrary($0) && $0 != "grpc"
+        }
+        .shuffled(using: &random)
         let faults = NemesisKind.all.prefix { $0.name != "slow-syncs" }
             .filter { !$0.isForJobs && $0.name != "upgrade" }.map(\.name)
         var pairs: Set<[String]> = []

@@ -80,7 +80,8 @@ final class ObjectWorkload: Workload {
         case (.register, 3..<6):
             guard let old = driver.perform(call, client) else { return }
             (call.function, call.argument) = ("cas", .list([old, unique]))
-        case (.counter, 0..<6): (call.function, call.argument) = ("add", .int(Int64(1 + client.random.below(amountMax))))
+        case (.counter, 0..<6):
+            (call.function, call.argument) = ("add", .int(Int64(1 + client.random.below(amountMax))))
         case (.set, 0..<7): (call.function, call.argument) = ("add", unique)
         case (.queue, 0..<5): (call.function, call.argument) = ("enqueue", unique)
         case (.append, let choice):

@@ -60,7 +60,8 @@ private final class ServiceOwner: WorkloadActor {
         return shown == truth && truth.contains(instance.id) && !instance.isDraining
     }
 
-    private var isSteady: Bool { calm.last - calm.since >= Self.steadyTime }
+    /// The checker has then had a second in which the instance must stay listed.
+    private var isSteady: Bool { calm.last - calm.since >= Self.steadyTime + 1_000_000_000 }
 
     func step(_ client: WorkloadClient) {
         observe(client)

@@ -62,7 +62,7 @@ import Testing
     }
 
     @Test(arguments: [2, 3]) func `a long outage gives a few events, which name the members`(dead: Int) async throws {
-        let endpoints = try await VirtualCluster.run(seed: 1) { cluster in
+        let (events, endpoints) = try await VirtualCluster.run(seed: 1) { cluster in
             let process = try cluster.process("a", options: log.options)
             process.start { client in for try await _ in client.watch("/k") {} }
             process.start { client in for try await _ in client.instances(of: "web") {} }
@@ -82,15 +82,15 @@ import Testing
             #expect(log.kinds.count { $0 == .clusterUnavailable } == 1 && !log.kinds.contains(.clusterAvailable))
             for member in cluster.members.prefix(dead) { member.restart() }
             try await cluster.wait(.seconds(20))
-            return process.client.endpoints.map(\.description)
+            return (log.events, process.client.endpoints.map(\.description))
         }
-        let outages = log.events.filter { [.clusterUnavailable, .clusterAvailable].contains($0.kind) }
+        let outages = events.filter { [.clusterUnavailable, .clusterAvailable].contains($0.kind) }
         try #require(outages.map(\.kind) == [.clusterUnavailable, .clusterAvailable])
         #expect(endpoints.allSatisfy { outages[0].message.contains($0) })
         #expect(outages[1].metadata["seconds"].flatMap { Int($0) }.map((35...45).contains) == true)
-        #expect(log.events.count <= 20, "\(log.events)")
+        #expect(events.count <= 20, "\(events)")
         #expect(
-            log.events.allSatisfy { event in event.metadata["endpoint"].map { event.message.contains($0) } == true })
+            events.allSatisfy { event in event.metadata["endpoint"].map { event.message.contains($0) } == true })
     }
 
     @Test func `a client that only watches learns of the end of an outage`() async throws {

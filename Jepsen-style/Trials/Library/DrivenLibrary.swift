@@ -5,7 +5,7 @@ import Foundation
 
 /// The program through which the harness drives the Swift library, as Jepsen-style/libraries/README.md describes.
 /// `concord-jepsen drive` runs it. Beyond that page, `hold` takes the kind `semaphore`, with two permits.
-package enum LibraryProgram {
+package enum DrivenLibrary {
     /// - Returns: the exit code.
     package static func run(_ words: [String]) async -> Int32 {
         do {

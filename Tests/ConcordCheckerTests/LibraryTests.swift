@@ -109,6 +109,17 @@ import Testing
         #expect(skipped.end() == "valid")
     }
 
+    @Test(arguments: [(30_100, "a follower stayed at []"), (30_101, "valid")])
+    func `a follower has ten seconds of calm to reach a list`(calmSince: Int, verdict: String) {
+        var story = Story()
+        story.drain()
+        story.note("register", "m", at: 30_000)
+        story.look(["m"], at: 30_100, calmSince: 30_100)
+        story.look(["m"], at: 40_100, calmSince: calmSince)
+        story.show(["m"], at: 40_200)
+        #expect(story.end().contains(verdict))
+    }
+
     @Test(arguments: [("m", "went back to a list"), ("x", "nobody had registered")])
     func `a follower shows no instance that is gone for good, or never was`(id: String, verdict: String) {
         var story = Story()

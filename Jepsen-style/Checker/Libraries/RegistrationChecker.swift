@@ -16,6 +16,9 @@ package enum RegistrationChecker {
     /// Nanoseconds beyond a TTL without a fault, after which a listed instance has a lease that its library counts on.
     package static let recovery: Int64 = 1_000_000_000
 
+    /// Nanoseconds of calm in which a follower must reach a list. The end of a long poll would bring it later anyway.
+    fileprivate static let followingTime: Int64 = 10_000_000_000
+
     package static func check(_ operations: [RecordedOperation]) -> Verdict {
         .of { () throws(MalformedHistory) in
             let services = try FollowedService.all(in: operations)
@@ -51,7 +54,7 @@ private struct FollowedService {
         let operation: RecordedOperation
         let time: Int64
         let ids: Set<HistoryValue>
-        /// Since when nothing had disturbed the cluster or the registering program.
+        /// Since when nothing had disturbed the cluster or the two programs.
         let calmSince: Int64
     }
 
@@ -81,6 +84,8 @@ private struct FollowedService {
     /// The follower's latest list, and the removed instances that it has dropped.
     private var shown: (operation: RecordedOperation, ids: Set<HistoryValue>)?
     private var dropped: Set<HistoryValue> = []
+    /// The first lookup of the current list, if the follower does not have that list.
+    private var unreached: Lookup?
     private var lastReached: Set<HistoryValue>?
 
     static func all(in operations: [RecordedOperation]) throws(MalformedHistory) -> [FollowedService] {
@@ -111,7 +116,9 @@ private struct FollowedService {
         case "instance-drain": instance?.drain = (operation, try Self.time(of: operation))
         case "instance-stop": instance?.stop = (operation, try Self.time(of: operation))
         case "instance-kill": instance = nil
-        case "follow": shown = nil
+        case "follow":
+            shown = nil
+            unreached = nil
         case "event": return show(try Self.ids(in: operation), operation)
         case "lookup" where operation.outcome == .ok:
             let time = try Self.time(of: operation)
@@ -143,6 +150,10 @@ private struct FollowedService {
         if lookup.ids == shown?.ids, lookup.ids != lastReached {
             coverage.followed += lastReached == nil ? 0 : 1
             lastReached = lookup.ids
+        }
+        unreached = lookup.ids == shown?.ids ? nil : unreached?.ids == lookup.ids ? unreached : lookup
+        if let unreached, lookup.time - max(unreached.time, lookup.calmSince) >= RegistrationChecker.followingTime {
+            return lag(behind: unreached, at: lookup.operation)
         }
         guard let instance else { return nil }
         if instance.drain != nil { return judgeDrain(of: instance, after: lookup) }
@@ -189,7 +200,10 @@ private struct FollowedService {
             let what = instance.wasListed ? "did not return to the list" : "was never listed"
             return .of("the instance \(instance.id.label) \(what)", [instance.start, truth.operation, operation])
         }
-        guard shown?.ids != truth.ids else { return nil }
+        return shown?.ids == truth.ids ? nil : lag(behind: truth, at: operation)
+    }
+
+    private func lag(behind truth: Lookup, at operation: RecordedOperation) -> HistoryViolation {
         func text(_ ids: Set<HistoryValue>) -> String { "[\(ids.map(\.label).sorted().joined(separator: ", "))]" }
         return .of(
             "a follower stayed at \(shown.map { text($0.ids) } ?? "no list"), while the service had \(text(truth.ids))",

@@ -156,9 +156,8 @@ private final class ServiceOwner: WorkloadActor {
         let completion = client.perform("lookup", key: service, isPaced: false) {
             let sent = client.recorder.time
             let effect = client.send("GET", "/v1/services/\(service)")
-            let label = client.calm(effect).flatMap { cluster in
-                site.calmPeriod(of: seats.registrar).map { "\(cluster.json)/\($0)" }
-            }
+            let periods = [seats.registrar, seats.follower].compactMap(site.calmPeriod)
+            let label = periods.count == 2 ? client.calm(effect).map { "\($0.json)/\(periods)" } : nil
             if label == nil || label != calm.label || client.recorder.time - calm.last > Self.gapMax {
                 calm.since = sent
             }

@@ -1,0 +1,61 @@
+"""The client library of Concord, for threads (`Client`) and asyncio (`AsyncClient`).
+
+    with concord.Client() as client, client.lock("/billing") as lock:
+        client.put("/invoices/17", "paid")  # Carries the lock's fencing token.
+
+Durations are seconds or a `timedelta`. The library reports to the logger "concord".
+"""
+
+from . import txn
+from ._client import AsyncClient, Client
+from ._errors import (
+    AccessDenied,
+    AlreadyExists,
+    Compacted,
+    ConcordError,
+    Conflict,
+    Fenced,
+    LeaseLost,
+    LockTimeout,
+    NotFound,
+    RevisionMismatch,
+    Unavailable,
+)
+from ._handles import Lease, Lock, Run
+from ._services import AsyncRegistration, Registration
+from ._streams import AsyncStream, AsyncView, Stream, View
+from ._values import Change, Changes, Fence, Holder, Instance, Node, Snapshot, Written
+
+__all__ = [
+    "AccessDenied",
+    "AlreadyExists",
+    "AsyncClient",
+    "AsyncRegistration",
+    "AsyncStream",
+    "AsyncView",
+    "Change",
+    "Changes",
+    "Client",
+    "Compacted",
+    "ConcordError",
+    "Conflict",
+    "Fence",
+    "Fenced",
+    "Holder",
+    "Instance",
+    "Lease",
+    "LeaseLost",
+    "Lock",
+    "LockTimeout",
+    "Node",
+    "NotFound",
+    "Registration",
+    "RevisionMismatch",
+    "Run",
+    "Snapshot",
+    "Stream",
+    "Unavailable",
+    "View",
+    "Written",
+    "txn",
+]

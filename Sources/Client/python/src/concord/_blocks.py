@@ -1,0 +1,125 @@
+"""The context managers of leases, locks and registrations."""
+
+import asyncio
+import contextlib
+from collections.abc import Callable, Coroutine
+from typing import Any, Generic, Protocol, TypeVar
+
+from ._caller import Caller, Core, enclosing
+from ._errors import ConcordError
+from ._leases import Tenure
+
+
+class Handle(Protocol):
+    @property
+    def _tenure(self) -> Tenure: ...
+
+
+H = TypeVar("H", bound=Handle)
+
+
+class _Entries(Generic[H]):
+    """Like a `threading.Lock`, one object may be entered many times, also by several threads or tasks."""
+
+    def __init__(self, core: Core, begin: Callable[[Caller], Coroutine[Any, Any, H]]) -> None:
+        self._core = core
+        self._begin = begin
+        self._entered: list[Tenure] = []
+
+    def _push(self, tenure: Tenure) -> None:
+        self._entered.append(tenure)
+        enclosing.set((*enclosing.get(), tenure))
+
+    def _pop(self) -> Tenure:
+        # Some frameworks leave a block in another context than the one that entered it.
+        around = enclosing.get()
+        tenure = next((it for it in reversed(around) if it in self._entered), None) or self._entered[-1]
+        self._entered.remove(tenure)
+        enclosing.set(tuple(it for it in around if it is not tenure))
+        return tenure
+
+
+def _replaces(failure: ConcordError, raised: BaseException | None) -> bool:
+    """A failure replaces the block's own exception, unless that says the same or ends the task or the program."""
+    return raised is None or (isinstance(raised, Exception) and type(raised) is not type(failure))
+
+
+class Block(_Entries[H]):
+    def __enter__(self) -> H:
+        caller = Caller(self._core)
+        handle = caller.block_on(self._begin(caller))
+        self._push(handle._tenure)
+        return handle
+
+    def __exit__(self, kind: object, raised: BaseException | None, traceback: object) -> None:
+        tenure = self._pop()
+        runtime = tenure.cluster.runtime
+        if runtime.is_inherited:
+            return
+        future = runtime.submit(tenure.finish(raised is None))
+        try:
+            future.result()
+        except ConcordError as failure:
+            if _replaces(failure, raised):
+                raise failure from raised
+        finally:
+            future.cancel()
+            runtime.post(tenure.abandon)
+
+
+class _Interruption:
+    """Cancels the current task when its block must end, in the way of `asyncio.timeout`."""
+
+    def __init__(self, tenure: Tenure) -> None:
+        task = asyncio.current_task()
+        if task is None:
+            raise RuntimeError("async with needs a task")
+        self._task = task
+        self._earlier_requests = task.cancelling()
+        self._tenure = tenure
+        self._is_armed = True
+        self._has_fired = False
+        tenure.listeners.add(self._notice)
+        if tenure.failure():
+            self._notice()
+
+    def _notice(self) -> None:
+        with contextlib.suppress(RuntimeError):  # The task's loop may have been closed.
+            self._task.get_loop().call_soon_threadsafe(self._fire)
+
+    def _fire(self) -> None:
+        if self._is_armed and not self._has_fired:
+            self._has_fired = self._task.cancel()
+
+    def disarm(self) -> bool:
+        """Returns whether this object has cancelled the task, and nobody else has."""
+        self._is_armed = False
+        self._tenure.listeners.discard(self._notice)
+        return self._has_fired and self._task.uncancel() <= self._earlier_requests
+
+
+class AsyncBlock(_Entries[H]):
+    def __init__(self, core: Core, begin: Callable[[Caller], Coroutine[Any, Any, H]]) -> None:
+        super().__init__(core, begin)
+        self._interruptions: dict[Tenure, _Interruption] = {}
+
+    async def __aenter__(self) -> H:
+        caller = Caller(self._core)
+        handle = await caller.wait_for(self._begin(caller))
+        self._interruptions[handle._tenure] = _Interruption(handle._tenure)
+        self._push(handle._tenure)
+        return handle
+
+    async def __aexit__(self, kind: object, raised: BaseException | None, traceback: object) -> None:
+        tenure = self._pop()
+        runtime = tenure.cluster.runtime
+        is_interrupted = self._interruptions.pop(tenure).disarm() and isinstance(raised, asyncio.CancelledError)
+        if runtime.is_inherited:
+            return
+        try:
+            await asyncio.wrap_future(runtime.submit(tenure.finish(raised is None)))
+        except ConcordError as failure:
+            if is_interrupted or _replaces(failure, raised):
+                raise failure from raised
+        finally:
+            runtime.post(tenure.abandon)

@@ -1,0 +1,146 @@
+"""Carries a call from the program's thread or task to the runtime, with the leases of the blocks around it."""
+
+import asyncio
+import contextlib
+import dataclasses
+from collections.abc import Callable, Coroutine, Iterable, Iterator
+from contextvars import ContextVar
+from typing import Any, TypeVar
+from urllib.parse import quote
+
+from ._cluster import Cluster, Reply, Request
+from ._errors import ConcordError, LeaseLost, closed
+from ._handles import Lease, Lock
+from ._leases import Keeper, KeptLease, Tenure, while_alive
+from ._runtime import Runtime, runtime
+from ._settings import Settings
+from ._values import Fence, checked_path
+
+T = TypeVar("T")
+Fences = Lock | Fence | Iterable[Lock | Fence]
+
+# What the blocks around the current code depend on, outermost first. Tasks inherit it, and threads do not.
+enclosing: ContextVar[tuple[Tenure, ...]] = ContextVar("concord", default=())
+
+
+class Session:
+    """What a client has in one process."""
+
+    def __init__(self, settings: Settings, owner: Runtime) -> None:
+        self.cluster = Cluster(settings, owner)
+        self.keeper = Keeper(self.cluster)
+        # Ends the streams and registrations when the client is closed.
+        self.closers: set[Callable[[], object]] = set()
+
+    async def close(self) -> None:
+        self.keeper.close()
+        for close in list(self.closers):
+            close()
+        await self.cluster.runtime.settle()
+        for pool in self.cluster.pools:
+            pool.close()
+
+
+class Core:
+    """What a client has in all processes. A forked child gets connections and write ids of its own."""
+
+    def __init__(self, settings: Settings) -> None:
+        self.settings = settings
+        self._endpoints = frozenset(settings.endpoints)
+        self._sessions: dict[Runtime, Session] = {}
+
+    def session(self) -> Session:
+        owner = runtime()
+        return self._sessions.get(owner) or self._sessions.setdefault(owner, Session(self.settings, owner))
+
+    def is_bound_by(self, lease: KeptLease) -> bool:
+        """A block binds every client of its cluster. In a forked child, it binds only the client that began it."""
+        settings = lease.cluster.settings
+        if settings is self.settings:
+            return True
+        return not lease.cluster.runtime.is_inherited and not self._endpoints.isdisjoint(settings.endpoints)
+
+
+class Caller:
+    """One call of the program. It is made on the program's thread, and passed to a coroutine on the runtime's."""
+
+    def __init__(self, core: Core) -> None:
+        if core.settings.is_closed:
+            raise closed()
+        self.core = core
+        self.session = core.session()
+        self.cluster = self.session.cluster
+        self.leases = [it for it in enclosing.get() if isinstance(it, KeptLease) and core.is_bound_by(it)]
+        self._has_written = False
+        self._tenure: Tenure | None = None
+        self._has_left = False
+
+    def block_on(self, work: Coroutine[Any, Any, T]) -> T:
+        future = self.cluster.runtime.submit(work)
+        with self._waiting(future.cancel):
+            return future.result()
+
+    async def wait_for(self, work: Coroutine[Any, Any, T]) -> T:
+        future = self.cluster.runtime.submit(work)
+        with self._waiting(future.cancel):
+            return await asyncio.wrap_future(future)
+
+    @contextlib.contextmanager
+    def _waiting(self, cancel: Callable[[], object]) -> Iterator[None]:
+        try:
+            yield
+            # The process may have been paused since the answer.
+            self.check()
+        except BaseException:
+            cancel()
+            self.cluster.runtime.post(self._leave)
+            raise
+
+    def check(self) -> None:
+        for lease in self.leases:
+            if failure := lease.failure():
+                failure.outcome_unknown = self._has_written
+                raise failure
+
+    def own(self, tenure: Tenure) -> None:
+        """Gives `tenure` up if the call fails or is interrupted, even in the moment of its success."""
+        self._tenure = tenure
+        if self._has_left:
+            tenure.abandon()
+
+    def _leave(self) -> None:
+        self._has_left = True
+        if self._tenure:
+            self._tenure.abandon()
+
+    def use(self, lease: Lease) -> str:
+        """Makes the call depend on a lease that the program has named, and returns its id."""
+        self.leases.append(lease._tenure)
+        return lease.id
+
+    async def send(self, request: Request, parse: Callable[[Reply], T]) -> T:
+        innermost = self.leases[-1] if self.leases else None
+        request = dataclasses.replace(request, cluster=innermost.cluster_id if innermost else None)
+        try:
+            async with while_alive(self.leases):
+                self._has_written = request.is_write
+                return await self.cluster.send(request, parse)
+        except ConcordError as error:
+            if isinstance(error, LeaseLost) and error.status is None:
+                error.outcome_unknown = self._has_written
+            elif innermost and error.code == "other_cluster":
+                innermost.lose(str(error))
+            raise
+
+    async def write(self, request: Request, parse: Callable[[Reply], T], fence: Fences = ()) -> T:
+        """Sends the tokens of the enclosing locks, and those in `fence`."""
+        fences = [lease.lock for lease in self.leases if lease.lock]
+        for given in fence if isinstance(fence, Iterable) else [fence]:
+            if isinstance(given, Lock):
+                self.use(given)
+            elif not isinstance(given, Fence):
+                raise TypeError(f"fence must be a Lock or a Fence(lock, token), not {given!r}")
+            fences.append(given.fence if isinstance(given, Lock) else given)
+        tokens = ", ".join(f'{int(it.token)}; lock="{quote(checked_path(it.lock))}"' for it in dict.fromkeys(fences))
+        headers = {**request.headers, "Concord-Fencing-Token": tokens}
+        return await self.send(dataclasses.replace(request, headers=headers, is_write=True), parse)

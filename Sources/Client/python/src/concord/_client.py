@@ -1,0 +1,220 @@
+"""The two clients. They differ only in how they wait."""
+
+import asyncio
+import concurrent.futures
+import inspect
+from collections.abc import Awaitable, Callable, Iterable
+from typing import Self, TypeVar
+
+from . import _keys, _locks, _methods, _schedules, _services, _watches
+from ._blocks import AsyncBlock, Block
+from ._caller import Core
+from ._errors import LeaseLost, Unavailable
+from ._handles import Lock, Run
+from ._settings import TLS, AccessToken, File, Settings
+from ._values import Duration, Value, seconds
+
+T = TypeVar("T")
+
+
+class _Base:
+    def __init__(
+        self,
+        endpoints: str | Iterable[str] | None = None,
+        *,
+        token: str | None = None,
+        token_file: File | None = None,
+        ca_file: File | None = None,
+        cert_file: File | None = None,
+        key_file: File | None = None,
+        timeout: Duration = 30,
+    ) -> None:
+        """Connects on first use. What is left out comes from CONCORD_ENDPOINTS, CONCORD_TOKEN_FILE and so on.
+
+        `endpoints` are URLs or HOST:PORT, and default to those of `concordd dev`. The files are read again when they
+        are replaced. A call tries the members for `timeout`, at most 60 s, and a write takes effect only once.
+        """
+        access = AccessToken(token, token_file)
+        tls = TLS(ca_file, cert_file, key_file)
+        self._core = Core(Settings(endpoints, access, tls, seconds(timeout, "timeout", least=0.001)))
+
+    def __repr__(self) -> str:
+        return f"<concord.{type(self).__name__} {','.join(map(str, self._core.settings.endpoints))}>"
+
+    def _close(self) -> concurrent.futures.Future[None]:
+        self._core.settings.is_closed = True
+        session = self._core.session()
+        return session.cluster.runtime.submit(session.close())
+
+
+class Client(_Base):
+    """A client for threads, which can all share one. A forked child can go on using it, but inherits no lease."""
+
+    get = _methods.call(_keys.get)
+    children = _methods.call(_keys.children)
+    put = _methods.call(_keys.put)
+    create = _methods.call(_keys.create)
+    delete = _methods.call(_keys.delete)
+    increment = _methods.call(_keys.increment)
+    transaction = _methods.call(_keys.transaction)
+    guard = _methods.call(_keys.guard)
+    unguard = _methods.call(_keys.unguard)
+    holder = _methods.call(_locks.holder)
+    instances = _methods.call(_services.instances)
+    lease = _methods.block(_locks.lease)
+    lock = _methods.block(_locks.lock)
+    register = _methods.block(_methods.registration(_services.register))
+    watch = _methods.stream(_watches.watch)
+    follow = _methods.view(_watches.follow)
+    follow_holder = _methods.view(_watches.follow_holder)
+    follow_instances = _methods.view(_watches.follow_instances)
+
+    def lead(self, path: str, work: Callable[[Lock], T], *, value: Value = None, ttl: Duration = 10) -> T:
+        """Campaigns for the lock, and calls `work` under it. After a loss, it campaigns and calls `work` again.
+
+        It returns what `work` returns while it still leads. Only an outage at the very start raises Unavailable.
+        """
+        campaign = _Campaign()
+        while True:
+            with campaign, self.lock(path, value=value, ttl=ttl) as lock:
+                campaign.begin_term(lock)
+                result = _not_async(work(lock))
+                campaign.end_term(lock)
+            if campaign.is_over:
+                return result
+
+    def run_once(
+        self,
+        path: str,
+        job: Callable[[Run], object],
+        *,
+        period: Duration | str,
+        offset: Duration = 0,
+        retry: bool = False,
+        ttl: Duration = 10,
+        wait: Duration | None = None,
+    ) -> bool:
+        """Calls `job` under the lock, unless the current period has had a run anywhere. Returns whether it did.
+
+        `period` is a duration, or text such as "1h" or "month". Periods are in UTC, and begin `offset` later. The run
+        is recorded as a failure if `job` raises. With `retry`, the job runs unless the period has had a success. The
+        wait for a held lock ends after `wait`, or with the period.
+        """
+        fields = _schedules.schedule(period, offset)
+        try:
+            with Block(self._core, lambda caller: _schedules.start(caller, path, fields, retry, ttl, wait)) as run:
+                _not_async(job(run))
+        except _schedules.NotDue:
+            return False
+        return True
+
+    def close(self) -> None:
+        """Ends all streams and registrations. Blocks that still hold a lease lose it, and release it when they end."""
+        self._close().result()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+
+class AsyncClient(_Base):
+    """A client for asyncio, which all tasks and event loops can share. A blocked loop does not delay its renewals."""
+
+    get = _methods.async_call(_keys.get)
+    children = _methods.async_call(_keys.children)
+    put = _methods.async_call(_keys.put)
+    create = _methods.async_call(_keys.create)
+    delete = _methods.async_call(_keys.delete)
+    increment = _methods.async_call(_keys.increment)
+    transaction = _methods.async_call(_keys.transaction)
+    guard = _methods.async_call(_keys.guard)
+    unguard = _methods.async_call(_keys.unguard)
+    holder = _methods.async_call(_locks.holder)
+    instances = _methods.async_call(_services.instances)
+    lease = _methods.async_block(_locks.lease)
+    lock = _methods.async_block(_locks.lock)
+    register = _methods.async_block(_methods.async_registration(_services.register))
+    watch = _methods.async_stream(_watches.watch)
+    follow = _methods.async_view(_watches.follow)
+    follow_holder = _methods.async_view(_watches.follow_holder)
+    follow_instances = _methods.async_view(_watches.follow_instances)
+
+    async def lead(
+        self, path: str, work: Callable[[Lock], Awaitable[T]], *, value: Value = None, ttl: Duration = 10
+    ) -> T:
+        """Like `Client.lead`. A loss cancels `work`."""
+        campaign = _Campaign()
+        while True:
+            with campaign:
+                async with self.lock(path, value=value, ttl=ttl) as lock:
+                    campaign.begin_term(lock)
+                    result = await work(lock)
+                    campaign.end_term(lock)
+            if campaign.is_over:
+                return result
+
+    async def run_once(
+        self,
+        path: str,
+        job: Callable[[Run], Awaitable[object]],
+        *,
+        period: Duration | str,
+        offset: Duration = 0,
+        retry: bool = False,
+        ttl: Duration = 10,
+        wait: Duration | None = None,
+    ) -> bool:
+        """Like `Client.run_once`. A loss cancels `job`."""
+        fields = _schedules.schedule(period, offset)
+        try:
+            async with AsyncBlock(
+                self._core, lambda caller: _schedules.start(caller, path, fields, retry, ttl, wait)
+            ) as run:
+                await job(run)
+        except _schedules.NotDue:
+            return False
+        return True
+
+    async def close(self) -> None:
+        """Like `Client.close`."""
+        await asyncio.shield(asyncio.wrap_future(self._close()))
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+
+class _Campaign:
+    """Surrounds each try for an election, and swallows the exceptions after which there is another."""
+
+    def __init__(self) -> None:
+        self.is_over = False
+        self._has_led = False
+        self._term: Lock | None = None
+
+    def __enter__(self) -> None:
+        self._term = None
+
+    def begin_term(self, lock: Lock) -> None:
+        self._has_led = True
+        self._term = lock
+
+    def end_term(self, lock: Lock) -> None:
+        """Work that has ended while it led is not repeated, even if the release then reveals a loss."""
+        self.is_over = not lock.lost
+
+    def __exit__(self, kind: object, raised: BaseException | None, traceback: object) -> bool:
+        if self._term is None:
+            return self._has_led and isinstance(raised, Unavailable)
+        return not self.is_over and isinstance(raised, LeaseLost) and self._term._tenure.was_lost
+
+
+def _not_async(result: T) -> T:
+    if inspect.iscoroutine(result):
+        result.close()
+        raise TypeError("an async function needs an AsyncClient")
+    return result

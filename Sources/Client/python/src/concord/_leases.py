@@ -1,0 +1,346 @@
+"""Keeps leases alive, and tells their holders in time when that fails (docs/reference/lock-holders.md)."""
+
+import abc
+import asyncio
+import contextlib
+import getpass
+import logging
+import math
+import os
+import socket
+import sys
+import threading
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
+from urllib.parse import quote, urlencode
+
+from . import _limits as limits
+from ._cluster import Cluster, Reply, Request
+from ._errors import ConcordError, Fenced, LeaseLost, NotFound, Unavailable, closed
+from ._runtime import now
+from ._values import Fence, holder_of, milliseconds, take, url
+
+_ENDED = "its block has ended"
+_RELEASED = "somebody else has released the lock"
+
+
+class Tenure(abc.ABC):
+    """What a `with` block depends on: a lease or a registration."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self.cluster = cluster
+        # Called on the runtime's thread once there is a failure.
+        self.listeners: set[Callable[[], object]] = set()
+
+    @abc.abstractmethod
+    def failure(self) -> ConcordError | None:
+        """Why the block must end, if it must. Any thread may ask."""
+
+    @abc.abstractmethod
+    async def finish(self, succeeded: bool) -> None:
+        """Gives everything up after the block, and raises the failure if there was one."""
+
+    @abc.abstractmethod
+    def abandon(self) -> None:
+        """Gives everything up in the background. May be called again."""
+
+    def check(self) -> None:
+        if failure := self.failure():
+            raise failure
+
+    def notify(self) -> None:
+        for listener in list(self.listeners):
+            listener()
+
+
+class KeptLease(Tenure):
+    """A lease counts as lost, for good, once only the margin of its TTL is left."""
+
+    def __init__(self, cluster: Cluster, ttl: float, sent: float, grant: Reply) -> None:
+        super().__init__(cluster)
+        self.id = f"{int(take(grant.document, 'lease', str), 16):016x}"
+        self.cluster_id = grant.cluster
+        self.ttl = ttl
+        self.patience = min(ttl / 10, limits.PATIENCE_MAX)
+        # The time before the first attempt of the last grant or renewal that succeeded.
+        self.sent = sent
+        self.was_renewed = False
+        self.is_renewing = False
+        # The revision of the last change to anything that the lease owns.
+        self.revision = take(grant.document, "revision", int)
+        self.changed = asyncio.Event()
+        # The lock that the block depends on, and the revision up to which it is known to be held.
+        self.lock: Fence | None = None
+        self.confirmed = 0
+        self.has_block = False
+        self.record_result: Callable[[bool], Awaitable[None]] | None = None
+        self.obstacle = ""
+        self.ended = threading.Event()
+        self._cause: str | None = None
+        self._revocation: asyncio.Task[ConcordError | None] | None = None
+
+    @property
+    def cutoff(self) -> float:
+        return self.sent + limits.USABLE * self.ttl
+
+    @property
+    def was_lost(self) -> bool:
+        """Whether the lease was lost before its block ended."""
+        return self._cause not in (None, _ENDED)
+
+    def failure(self) -> LeaseLost | None:
+        if self.cluster.runtime.is_inherited:
+            return self.error("it belongs to the process from which this one was forked")
+        if self._cause is None and now() >= self.cutoff:
+            self.lose(f"it was not renewed in time{self.obstacle and ': '}{self.obstacle}")
+        return None if self._cause is None else self.error(self._cause)
+
+    def error(self, cause: str) -> LeaseLost:
+        subject = f"the lock {self.lock.lock}" if self.lock else f"the lease {self.id}"
+        return LeaseLost("lease_expired", f"lost {subject}: {cause}")
+
+    def lose(self, cause: str, *, is_news: bool = True) -> None:
+        """Takes no lock, so that a signal handler may check a lease."""
+        if self._cause is None:
+            self._cause = cause
+            self.cluster.runtime.post(lambda: self._announce(cause, is_news))
+
+    def _announce(self, cause: str, is_news: bool) -> None:
+        self.ended.set()
+        self.notify()
+        if is_news:
+            self.cluster.runtime.log(logging.ERROR if self.has_block else logging.INFO, "%s", self.error(cause).detail)
+
+    def hold(self, path: str, token: int) -> Fence:
+        self.lock = Fence(path, token)
+        self.confirmed = token
+        return self.lock
+
+    def renew(self, sent: float, revision: int) -> None:
+        if self.failure():
+            return
+        self.sent = sent
+        self.was_renewed = True
+        self.obstacle = ""
+        if revision > self.revision:
+            self.revision = revision
+            self.changed.set()
+
+    async def finish(self, succeeded: bool) -> None:
+        try:
+            self.check()
+            if self.record_result:
+                await self.record_result(succeeded)
+            self.lose(_ENDED, is_news=False)
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(limits.RELEASE_WAIT):
+                    await self._give_up()
+        finally:
+            self.abandon()
+
+    async def _give_up(self) -> None:
+        """Only the answer to the release shows whether the lock was taken away since the last renewal."""
+        refusal = None
+        if self.lock:
+            refusal = await self._delete(url("locks", self.lock.lock), lease=self.id, token=self.lock.token)
+        if not refusal:
+            revoked = await asyncio.shield(self.revoke())
+            refusal = None if self.lock else revoked
+        # After the cutoff, the lease may simply have expired since the block ended.
+        if isinstance(refusal, NotFound | Fenced | LeaseLost) and not refusal.outcome_unknown and now() < self.cutoff:
+            raise self.error(refusal.detail if isinstance(refusal, LeaseLost) else _RELEASED)
+
+    def abandon(self) -> None:
+        self.revoke()
+
+    def revoke(self) -> asyncio.Task[ConcordError | None]:
+        """Also voids the requests under the lease that are still on their way."""
+        self.lose(_ENDED, is_news=False)
+        if not self._revocation:
+            # Nobody needs to wait for the end of a lease that is about to expire.
+            is_owed = now() < self.cutoff
+            self._revocation = self.cluster.runtime.spawn(self._delete(f"/v1/leases/{self.id}"), is_owed=is_owed)
+        return self._revocation
+
+    async def _delete(self, path: str, **query: object) -> ConcordError | None:
+        request = Request("DELETE", path, query, cluster=self.cluster_id, is_write=True, is_release=True)
+        try:
+            await self.cluster.send(request, lambda _: None, patience=self.patience)
+        except ConcordError as error:
+            return error
+        return None
+
+
+@contextlib.asynccontextmanager
+async def while_alive(leases: Sequence[KeptLease]) -> AsyncIterator[None]:
+    """Raises LeaseLost before the block or in the middle of it, as soon as one of the leases is lost."""
+    for lease in leases:
+        lease.check()
+    timeout = asyncio.timeout(None)
+
+    def interrupt() -> None:
+        if not timeout.expired():
+            timeout.reschedule(0)
+
+    try:
+        async with timeout:
+            for lease in leases:
+                lease.listeners.add(interrupt)
+            yield
+    except TimeoutError:
+        if timeout.expired():
+            raise next(filter(None, (lease.failure() for lease in leases))) from None
+        raise
+    finally:
+        for lease in leases:
+            lease.listeners.discard(interrupt)
+
+
+class Keeper:
+    """Renews all leases of a client together, and watches their deadlines independently of the renewals."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self.cluster = cluster
+        self._leases: set[KeptLease] = set()
+        self._timer: asyncio.TimerHandle | None = None
+        # When the next renewal or cutoff is due.
+        self._due = math.inf
+
+    async def grant(self, ttl: float, timeout: float = math.inf) -> KeptLease:
+        body = {"ttl": milliseconds(ttl)}
+        request = Request("POST", "/v1/leases", body=body, headers={"Concord-Process": _process()}, is_write=True)
+        deadline = now() + min(timeout, self.cluster.settings.timeout)
+        while True:
+            lease = await self._grant_once(request, ttl, deadline)
+            if self.cluster.settings.is_closed:
+                lease.abandon()
+                raise closed()
+            # An answer that came after an outage leaves too little time for the first renewal.
+            if now() < lease.sent + ttl / 2:
+                self._leases.add(lease)
+                self._look_at(lease.sent + ttl / 3)
+                return lease
+            lease.abandon()
+            if now() >= deadline:
+                raise Unavailable("timeout", "the cluster took more than half of the TTL to grant a lease")
+
+    async def _grant_once(self, request: Request, ttl: float, deadline: float) -> KeptLease:
+        if self.cluster.settings.is_closed:
+            raise closed()
+        sent = now()
+        try:
+            return await self.cluster.send(
+                request, lambda it: KeptLease(self.cluster, ttl, sent, it), timeout=deadline - sent, patience=ttl / 10
+            )
+        except ConcordError as error:
+            # A lease that nobody knows of owns nothing.
+            error.outcome_unknown = False
+            raise
+
+    def close(self) -> None:
+        """Revokes nothing, because the work under the leases may still be going on."""
+        for lease in self._leases:
+            lease.lose("the client was closed", is_news=False)
+
+    def _look_at(self, due: float) -> None:
+        if due < self._due:
+            self._due = due
+            self._sleep()
+
+    def _sleep(self) -> None:
+        if self._timer:
+            self._timer.cancel()
+        self._timer = self.cluster.runtime.loop.call_later(min(self._due - now(), limits.KEEPER_TICK), self._wake)
+
+    def _wake(self) -> None:
+        if now() >= self._due:
+            self._leases = {lease for lease in self._leases if not lease.failure()}
+            for batch in self._due_batches():
+                for lease in batch:
+                    lease.is_renewing = True
+                self.cluster.runtime.spawn(self._renew(batch))
+            times = (it.cutoff if it.is_renewing else it.sent + it.ttl / 3 for it in self._leases)
+            self._due = min(times, default=math.inf)
+        if self._leases:
+            self._sleep()
+
+    def _due_batches(self) -> Iterator[list[KeptLease]]:
+        """Leases that are half due join the others, so that they come to share one request.
+
+        Renewals that the cluster logs go apart from the rest, which succeed even while its disks stall.
+        """
+        time = now()
+        groups: dict[tuple[str | None, bool], list[KeptLease]] = {}
+        for lease in self._leases:
+            if not lease.is_renewing and time >= lease.sent + lease.ttl / 6:
+                is_logged = not lease.was_renewed or lease.ttl > limits.UNLOGGED_TTL_MAX
+                groups.setdefault((lease.cluster_id, is_logged), []).append(lease)
+        for group in groups.values():
+            if any(time >= lease.sent + lease.ttl / 3 for lease in group):
+                for start in range(0, len(group), limits.RENEWALS_PER_REQUEST):
+                    yield group[start : start + limits.RENEWALS_PER_REQUEST]
+
+    async def _renew(self, batch: list[KeptLease]) -> None:
+        def parse(reply: Reply) -> list[int | str]:
+            results = {result["lease"]: result for result in reply.document["leases"]}
+            found = (results[lease.id] for lease in batch)
+            return [take(it, "code", str) if "code" in it else take(it, "revision", int) for it in found]
+
+        body = {"leases": [lease.id for lease in batch]}
+        request = Request("POST", "/v1/leases/keepalive", body=body, cluster=batch[0].cluster_id, is_renewal=True)
+        sent = now()
+        results = await self._ask(batch, request, parse)
+        for index, lease in enumerate(batch):
+            result = results[index] if results else None
+            if isinstance(result, str):
+                lease.lose(f"it was revoked or evicted, has expired, or is no longer this token's ({result})")
+            elif result is not None and lease.lock and result > lease.confirmed:
+                self.cluster.runtime.spawn(self._confirm(lease, lease.lock, sent, result))
+                continue
+            elif result is not None:
+                lease.renew(sent, result)
+            self._rest(lease)
+
+    async def _confirm(self, lease: KeptLease, lock: Fence, sent: float, revision: int) -> None:
+        """Something that the lease owns has changed, so the renewal counts only if the lock is still held."""
+        request = Request("GET", url("locks", lock.lock), cluster=lease.cluster_id, is_renewal=True)
+        tokens = await self._ask([lease], request, lambda it: [h.token if (h := holder_of(it.document)) else 0])
+        if tokens == [lock.token]:
+            lease.confirmed = revision
+            lease.renew(sent, revision)
+        elif tokens:
+            lease.lose(_RELEASED)
+        self._rest(lease)
+
+    async def _ask(
+        self, batch: list[KeptLease], request: Request, parse: Callable[[Reply], list[int | str]]
+    ) -> list[int | str] | None:
+        # The attempts end a little before the first cutoff, so that the loss can name their failure.
+        patience = min(lease.patience for lease in batch)
+        left = min(lease.cutoff for lease in batch) - now()
+        try:
+            timeout = min(max(left - 0.02, 0.02), limits.CALL_MAX)
+            return await self.cluster.send(request, parse, timeout=timeout, patience=patience)
+        except Unavailable as error:
+            for lease in batch:
+                lease.obstacle = lease.obstacle or str(error)
+        except ConcordError as error:
+            for lease in batch:
+                lease.lose(str(error))
+        return None
+
+    def _rest(self, lease: KeptLease) -> None:
+        lease.is_renewing = False
+        self._look_at(lease.sent + lease.ttl / 3)
+
+
+def _process() -> str:
+    """Tells operators who holds a lock. Arguments are left out, because they can contain secrets."""
+    try:
+        user = getpass.getuser()
+    except (KeyError, OSError):
+        user = str(os.getuid())
+    program = os.path.basename(sys.argv[0] if sys.argv and sys.argv[0][:1] not in "-" else sys.executable or "python")
+    fields = {"host": socket.gethostname(), "pid": str(os.getpid()), "user": user, "program": program}
+    # Three bytes for each keep the header within its 1,024.
+    texts = {name: "".join(filter(str.isprintable, text)).encode()[:100] for name, text in fields.items()}
+    return urlencode({name: it.decode(errors="ignore") for name, it in texts.items() if it}, quote_via=quote)

@@ -1,0 +1,61 @@
+"""The limits of the library. Times are in seconds."""
+
+# The cluster remembers a write for ten minutes, so every retry within this time finds the first outcome.
+CALL_MAX = 60.0
+# A client id that has been unused for longer may be forgotten before its next write ends.
+WRITER_IDLE_MAX = 300.0
+# The calls that are under way at once; further ones wait. A process often has only 1,024 file descriptors.
+CALLS_MAX = 64
+# After this long without an answer, the next member is asked too.
+PATIENCE_MAX = 3.0
+# The unanswered attempts of one call. A further one replaces the oldest.
+ATTEMPTS_MAX = 8
+# How long a member may work on one attempt.
+ATTEMPT_MAX = 10.0
+# The member's time ends this much before the client's, so that its definite answer arrives first.
+REPLY_GRACE = 0.5
+# The pause after a round of failures doubles from the first to the second.
+BACKOFF_MIN = 0.02
+BACKOFF_MAX = 1.0
+# Failures that last longer than an election are logged as an outage.
+OUTAGE_MIN = 2.0
+
+# A page has 4 MiB of keys and values, and JSON expands a byte to at most six.
+REPLY_BYTES_MAX = 64 << 20
+HEAD_BYTES_MAX = 64 << 10
+# A connection stops reading while this much is unread.
+BUFFER_BYTES_MAX = 1 << 20
+# Firewalls drop idle connections without telling either side.
+CONNECTION_IDLE_MAX = 60.0
+# How long a connection waits for a lookup if the name has known addresses. A healthy name server is faster.
+LOOKUP_PATIENCE = 0.1
+# How long a replaced token file may go unnoticed while the old token still works.
+TOKEN_REREAD = 10.0
+TOKEN_FILE_BYTES_MAX = 4096
+
+# The part of the TTL in which work may begin. The rest is the margin in which it must end.
+USABLE = 0.8
+# The cluster logs renewals of leases with a longer TTL, so they can wait for its disks.
+UNLOGGED_TTL_MAX = 300.0
+RENEWALS_PER_REQUEST = 10_000
+# Timers stop while the machine is suspended, so the deadlines of leases are looked at this often.
+KEEPER_TICK = 0.25
+# How long the end of a block waits for its release. The revocation then goes on in the background.
+RELEASE_WAIT = 3.0
+# How long `close` and the end of the process wait for revocations and log handlers.
+EXIT_WAIT = 2.0
+# A waiting lock request asks for the first time and is repeated after the second, in case its connection has died.
+LOCK_WAIT = 60.0
+LOCK_REPEAT = 20.0
+# The start of a run names the time, which the leader requires to be within a minute of its own.
+START_MAX = 30.0
+
+# Members send a line this often on an idle stream. Three missing lines mean that the connection is dead.
+PROGRESS = 2.0
+# The updates that wait for a slow reader. Then the watch stops reading, and later resumes.
+UPDATES_MAX = 64
+PORT_POLL = 0.1
+# Most servers listen within this time, so a longer wait suggests a wrong port.
+PORT_REMINDER = 30.0
+# The records that wait for a slow log handler. Further ones are dropped.
+LOG_RECORDS_MAX = 1000

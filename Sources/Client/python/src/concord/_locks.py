@@ -1,0 +1,144 @@
+"""Takes leases and locks. Each public function becomes a method of both clients."""
+
+import asyncio
+import math
+from collections.abc import Awaitable, Callable
+from typing import TypeVar
+
+from . import _limits as limits
+from ._caller import Caller
+from ._cluster import Reply, Request
+from ._errors import LeaseLost, LockTimeout, Unavailable
+from ._handles import Lease, Lock
+from ._leases import KeptLease, while_alive
+from ._runtime import now
+from ._values import Duration, Holder, Value, holder_of, milliseconds, seconds, take, url, value_fields
+
+T = TypeVar("T")
+
+
+async def lease(caller: Caller, /, ttl: Duration = 10) -> Lease:
+    """Keeps a lease for the block, and then revokes it, which deletes the keys that were written with it.
+
+    A loss ends the block as it ends that of `lock`.
+    """
+    async with while_alive(caller.leases):
+        kept = await caller.session.keeper.grant(seconds(ttl, "ttl", least=0.001))
+        caller.own(kept)
+    kept.has_block = True
+    return Lease(kept)
+
+
+async def lock(
+    caller: Caller, /, path: str, *, value: Value = None, ttl: Duration = 10, wait: Duration | None = None
+) -> Lock:
+    """Waits for the lock in the order of arrival, holds it for the block, and releases it.
+
+    Writes in the block carry the fencing token. If the lock is lost, calls in the block raise LeaseLost, an asyncio
+    task is cancelled, and the end of the block raises LeaseLost. A thread must use `check` or `wait_lost`.
+
+    `value` is published to `holder`. `ttl` is how long the lock outlasts a crash. After `wait`, this raises
+    LockTimeout, or Unavailable in an outage; 0 tries once. Without it, only a cluster that never answers ends the wait.
+    """
+    contender = Contender(caller, path, ttl, wait)
+
+    async def acquire(kept: KeptLease) -> Lock:
+        token = await contender.claim(kept, value, contender.deadline)
+        if token is None:
+            raise LockTimeout("lock_timeout", f"somebody else holds {path}")
+        return Lock(kept, kept.hold(path, token))
+
+    return await contender.run(acquire)
+
+
+async def holder(caller: Caller, /, path: str) -> Holder | None:
+    """Returns who holds the lock or leads the election, or None."""
+    return await caller.send(Request("GET", url("locks", path)), lambda reply: holder_of(reply.document))
+
+
+class Contender:
+    """Works towards a lock under a lease of its own, and starts over under a new one if that is lost."""
+
+    def __init__(self, caller: Caller, path: str, ttl: Duration, wait: Duration | None) -> None:
+        self._url = url("locks", path)
+        if any(it.lock and it.lock.lock == path and not it.failure() for it in caller.leases):
+            raise RuntimeError(f"an enclosing block holds {path}, so this one would wait for ever")
+        self._caller = caller
+        self._ttl = seconds(ttl, "ttl", least=0.001)
+        self._tries_once = wait is not None and seconds(wait, "wait") == 0
+        self.deadline = math.inf if wait is None else now() + seconds(wait, "wait")
+        self.may_start_over = True
+
+    async def run(self, attempt: Callable[[KeptLease], Awaitable[T]]) -> T:
+        has_reached_cluster = False
+        async with while_alive(self._caller.leases):
+            while True:
+                try:
+                    kept = await self._caller.session.keeper.grant(self._ttl, self._timeout(self.deadline))
+                except Unavailable:
+                    # Wrong endpoints must not look like a lock that is never free.
+                    if now() >= self.deadline or (self.deadline == math.inf and not has_reached_cluster):
+                        raise
+                    continue
+                has_reached_cluster = True
+                self._caller.own(kept)
+                try:
+                    async with while_alive([kept]):
+                        result = await attempt(kept)
+                    # The process may have been paused since the grant.
+                    kept.check()
+                except LeaseLost as error:
+                    kept.abandon()
+                    if now() >= self.deadline or not self.may_start_over:
+                        unknown = not self.may_start_over
+                        raise Unavailable(error.code, error.detail, outcome_unknown=unknown) from None
+                    await asyncio.sleep(limits.BACKOFF_MIN)
+                else:
+                    kept.has_block = True
+                    return result
+
+    def _timeout(self, deadline: float) -> float:
+        """A short wait still leaves time for an answer."""
+        return math.inf if self._tries_once else max(deadline - now(), limits.PATIENCE_MAX)
+
+    async def claim(self, kept: KeptLease, value: Value, deadline: float) -> int | None:
+        """Returns the token, or None if somebody else holds the lock until the deadline.
+
+        The place in the queue belongs to the lease, so the request is safe to repeat at any member.
+        """
+        # The first request does not wait, so a free lock needs no connection of its own and avoids a frozen member.
+        wait = 0.0
+        while True:
+            try:
+                if (token := await self._ask(kept, value, wait, deadline)) is not None:
+                    return token
+            except LockTimeout:
+                if now() >= deadline:
+                    return None
+            except Unavailable:
+                if not wait and now() >= deadline:
+                    raise
+            wait = min(max(deadline - now(), 0), limits.LOCK_WAIT)
+
+    async def _ask(self, kept: KeptLease, value: Value, wait: float, deadline: float) -> int | None:
+        def parse(reply: Reply) -> int:
+            if reply.status != 200 or reply.document["lease"] != kept.id:
+                raise ValueError("this is no grant for the lease")
+            return take(reply.document, "token", int)
+
+        body = {"lease": kept.id, "wait": milliseconds(wait), **value_fields(value)}
+        request = Request("POST", self._url, body=body, cluster=kept.cluster_id, waits=wait > 0)
+        if not wait:
+            return await kept.cluster.send(request, parse, timeout=self._timeout(deadline), patience=kept.patience)
+        # A renewal shows that the lease has got the lock even if the member that holds this request has frozen.
+        kept.changed.clear()
+        changed = asyncio.create_task(kept.changed.wait())
+        timeout = min(wait + limits.REPLY_GRACE, limits.LOCK_REPEAT)
+        answer = asyncio.create_task(kept.cluster.send(request, parse, timeout=timeout))
+        try:
+            await asyncio.wait([changed, answer], return_when=asyncio.FIRST_COMPLETED)
+            return answer.result() if answer.done() else None
+        finally:
+            changed.cancel()
+            if not answer.cancel():
+                answer.exception()  # Otherwise asyncio logs a failure that came together with an interruption.

@@ -1,0 +1,212 @@
+// Package concord is the client of Concord, a coordination service. It offers keys, transactions, watches, locks with
+// fencing tokens, elections, scheduled jobs and service discovery.
+//
+// A call tries one member after another until Config.Timeout has passed or its context ends. A write takes effect
+// once, however often the client has to send it.
+//
+// Whatever lasts is a blocking call with a callback. [Client.WithLock], for example, keeps its lock until the callback
+// returns, and cancels the callback's context before the lock can pass to somebody else. Calls that are made with that
+// context fail once the lock may be lost, and their writes carry its fencing token.
+package concord
+
+import (
+	"context"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Config holds the settings of a Client. An empty field takes its value from the variable that its comment names, as
+// in the concord command, so the zero Config is usually enough.
+type Config struct {
+	// Endpoints are the members, as URLs or HOST:PORT (CONCORD_ENDPOINTS). HOST:PORT means https if any of the TLS
+	// files is set. Each address of a host name counts as a member. The default is the cluster of `concordd dev`.
+	Endpoints []string
+	// TokenFile holds the access token (CONCORD_TOKEN_FILE). It is read again when the token is rotated.
+	TokenFile string
+	// Token is the access token itself (CONCORD_TOKEN). Set it or TokenFile, not both.
+	Token string
+	// CAFile replaces the system's certificate authorities (CONCORD_CA_FILE).
+	CAFile string
+	// CertFile and KeyFile hold a client certificate (CONCORD_CERT_FILE, CONCORD_KEY_FILE). They are read again for
+	// each new connection.
+	CertFile, KeyFile string
+	// Timeout limits a call with all its retries. The default is 30 seconds, and the maximum a minute.
+	Timeout time.Duration
+	// Logger is told of retries, outages and lost leases. By default, package log gets the warnings and errors.
+	Logger Logger
+}
+
+// A Client talks to one cluster. It is safe for concurrent use, and a process needs only one.
+type Client struct {
+	members *ring
+	token   *tokenSource
+	timeout time.Duration
+	log     *logQueue
+	keeper  *keeper
+	writers *writerPool
+	// slots limits the calls in flight.
+	slots chan struct{}
+	// Tests replace the clock, and the limits that count in real time.
+	now                         func() instant
+	attemptTimeout, releaseWait time.Duration
+	// cluster is the id of the cluster that has answered last.
+	cluster atomic.Value
+
+	mu sync.Mutex
+	// running holds what Close must cancel. It is nil once the client is closed.
+	running map[*context.CancelFunc]struct{}
+	// revoking has a channel for each revocation in flight, which is closed at its end.
+	revoking map[chan struct{}]struct{}
+}
+
+// New checks the configuration and reads its files. It does not connect yet.
+func New(config Config) (*Client, error) {
+	config = config.withDefaults()
+	if config.Timeout < 0 || config.Timeout > timeoutMax {
+		return nil, invalid("the timeout must be between 0 and %v, not %v", timeoutMax, config.Timeout)
+	}
+	token, err := newTokenSource(config.Token, config.TokenFile)
+	if err != nil {
+		return nil, err
+	}
+	members, err := newRing(config)
+	if err != nil {
+		return nil, err
+	}
+	c := &Client{
+		members: members, token: token, timeout: config.Timeout, now: readClock, attemptTimeout: attemptTimeout, releaseWait: releaseWait,
+		log:      &logQueue{logger: config.Logger},
+		writers:  &writerPool{},
+		slots:    make(chan struct{}, callsMax),
+		running:  map[*context.CancelFunc]struct{}{},
+		revoking: map[chan struct{}]struct{}{},
+	}
+	c.keeper = newKeeper(c)
+	return c, nil
+}
+
+func (config Config) withDefaults() Config {
+	fill := func(field *string, variable string) {
+		if *field == "" {
+			*field = os.Getenv(variable)
+		}
+	}
+	if config.Token == "" {
+		fill(&config.TokenFile, "CONCORD_TOKEN_FILE")
+	}
+	if config.TokenFile == "" {
+		fill(&config.Token, "CONCORD_TOKEN")
+	}
+	fill(&config.CAFile, "CONCORD_CA_FILE")
+	fill(&config.CertFile, "CONCORD_CERT_FILE")
+	fill(&config.KeyFile, "CONCORD_KEY_FILE")
+	if len(config.Endpoints) == 0 {
+		list := os.Getenv("CONCORD_ENDPOINTS")
+		if list == "" {
+			list = "http://127.0.0.1:7400,http://127.0.0.1:7410,http://127.0.0.1:7420"
+		}
+		config.Endpoints = strings.Fields(strings.ReplaceAll(list, ",", " "))
+	}
+	if config.Timeout == 0 {
+		config.Timeout = timeoutDefault
+	}
+	if config.Logger == nil {
+		config.Logger = standardLogger{}
+	}
+	return config
+}
+
+// Close ends all calls with ErrClosed, and cancels the work under all leases. It waits up to three seconds for
+// revocations and log messages that are on their way, so call it before the process exits. The error is always nil.
+func (c *Client) Close() error {
+	c.mu.Lock()
+	running := c.running
+	c.running = nil
+	var pending []chan struct{}
+	for done := range c.revoking {
+		pending = append(pending, done)
+	}
+	c.mu.Unlock()
+
+	c.keeper.close()
+	for cancel := range running {
+		(*cancel)()
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), c.releaseWait)
+	defer cancel()
+	for _, done := range append(pending, c.log.flushed()) {
+		select {
+		case <-done:
+		case <-ctx.Done():
+		}
+	}
+	c.members.closeIdle()
+	return nil
+}
+
+// untilClosed returns a context that Close cancels too.
+func (c *Client) untilClosed(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	c.mu.Lock()
+	isClosed := c.running == nil
+	if !isClosed {
+		c.running[&cancel] = struct{}{}
+	}
+	c.mu.Unlock()
+	if isClosed {
+		cancel()
+	}
+	return ctx, func() {
+		cancel()
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		delete(c.running, &cancel)
+	}
+}
+
+// interruption returns why a call with this context must not go on, or nil.
+func (c *Client) interruption(ctx context.Context) *Error {
+	c.mu.Lock()
+	isClosed := c.running == nil
+	c.mu.Unlock()
+	if isClosed {
+		return &Error{Code: "closed", Detail: "the client is closed"}
+	}
+	if err := scopeOf(ctx).check(); err != nil {
+		return err
+	}
+	if err := ctx.Err(); err != nil {
+		return &Error{Code: "cancelled", Detail: err.Error(), cause: err}
+	}
+	return nil
+}
+
+// sleep returns early if the context ends.
+func sleep(ctx context.Context, duration time.Duration) {
+	timer := time.NewTimer(duration)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+}
+
+// signal wakes the reader of a channel with room for one value, without waiting for it.
+func signal(channel chan struct{}) {
+	select {
+	case channel <- struct{}{}:
+	default:
+	}
+}
+
+func longer(a, b time.Duration) time.Duration { return -shorter(-a, -b) }
+
+func shorter(a, b time.Duration) time.Duration {
+	if a < b {
+		return a
+	}
+	return b
+}

@@ -1,0 +1,236 @@
+package concord
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"time"
+)
+
+// RegisterOptions are the settings of Register.
+type RegisterOptions struct {
+	// TTL is how long the instance stays registered after a crash. The default is 15 seconds.
+	TTL time.Duration
+	// Drain is how long callers get to notice that the instance is leaving. The default is seven seconds, and a
+	// negative duration means none.
+	Drain time.Duration
+	// SkipPortCheck registers the instance without waiting for its address to accept TCP connections.
+	SkipPortCheck bool
+}
+
+// Register keeps an instance registered until the context ends. It then takes the instance off the list, waits for
+// the drain period, and returns nil. Keep serving until then.
+//
+// Register waits out any outage, and registers the instance again if it was lost. It returns early only if the
+// cluster refuses the instance, or with ErrConflict if another process has taken over its id.
+func (c *Client) Register(ctx context.Context, service string, instance Instance, options RegisterOptions) error {
+	r, err := c.newRegistrar(service, instance, options)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := c.untilClosed(ctx)
+	defer cancel()
+	defer func() {
+		for _, lease := range []*Lease{r.former, r.lease} {
+			if lease != nil {
+				lease.giveUp()
+			}
+		}
+	}()
+	for ctx.Err() == nil {
+		err := r.step(ctx)
+		if err == nil || ctx.Err() != nil {
+			continue
+		}
+		if !err.isTransient && !err.Is(ErrLeaseLost) && err.Status != http.StatusInsufficientStorage {
+			return err
+		}
+		r.noteTrouble(err.Detail)
+		sleep(ctx, backoffMax/4)
+	}
+	r.drain()
+	if err := c.interruption(context.Background()); err != nil {
+		return err
+	}
+	return nil
+}
+
+type registrar struct {
+	client              *Client
+	service             string
+	instance            Instance
+	options             RegisterOptions
+	serviceRoute, route string
+	// lease is the latest one under which the instance may be registered.
+	lease *Lease
+	// former is revoked only once the instance has moved to the new lease, so that the list has no gap.
+	former                   *Lease
+	isRegistered, isTroubled bool
+}
+
+func (c *Client) newRegistrar(service string, instance Instance, options RegisterOptions) (*registrar, *Error) {
+	if instance.Address == "" || instance.Port < 1 || instance.Port > 65535 || instance.Weight < 0 {
+		return nil, invalid("an instance needs an address, a port from 1 to 65535, and no negative weight")
+	}
+	if instance.ID == "" {
+		instance.ID = instance.HostPort()
+	}
+	if options.TTL == 0 {
+		options.TTL = registrationTTLDefault
+	}
+	if options.Drain == 0 {
+		options.Drain = drainDefault
+	}
+	r := &registrar{client: c, service: service, instance: instance, options: options}
+	var err *Error
+	if r.serviceRoute, err = routeNamed("/v1/services", service); err == nil {
+		r.route, err = routeNamed(r.serviceRoute, instance.ID)
+	}
+	return r, err
+}
+
+// step registers the instance, and then waits until its lease is lost or what that owns has changed. Registering again
+// repairs a removal, and reveals a takeover.
+func (r *registrar) step(ctx context.Context) *Error {
+	if r.lease == nil || r.lease.check() != nil {
+		if err := r.replaceLease(ctx); err != nil {
+			return err
+		}
+	}
+	known := r.client.keeper.revision(r.lease)
+	var document struct{ Revision int64 }
+	put := request{method: http.MethodPut, route: r.route, body: r.body(), lease: r.lease}
+	if _, err := r.client.call(ctx, put, &document); err != nil {
+		if err.Is(ErrLeaseLost) {
+			r.lease.lose(err.Detail)
+		}
+		return err
+	}
+	if r.former != nil {
+		r.former.revoke()
+		r.former = nil
+	}
+	if !r.isRegistered {
+		r.log(Logger.Info, "an instance is registered")
+	}
+	r.isRegistered = true
+	r.isTroubled = false
+	if document.Revision > known {
+		known = document.Revision
+	}
+	for r.lease.check() == nil && r.client.keeper.revision(r.lease) <= known {
+		select {
+		case <-r.lease.changed:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	if err := r.lease.check(); err != nil {
+		r.noteTrouble(err.Detail)
+	}
+	return nil
+}
+
+func (r *registrar) replaceLease(ctx context.Context) *Error {
+	r.waitForPort(ctx)
+	lease, err := r.client.grant(ctx, r.options.TTL, r.client.now())
+	if err != nil {
+		return err
+	}
+	// Lease ids of different clusters cannot be compared. There, the later registration wins.
+	if r.lease != nil && r.lease.cluster == lease.cluster {
+		if err := r.requireNoSuccessor(ctx); err != nil {
+			lease.revoke()
+			return err
+		}
+	}
+	if r.former == nil {
+		r.former = r.lease
+	}
+	r.lease = lease
+	return nil
+}
+
+// requireNoSuccessor keeps a new lease from displacing a process that took over during an outage. Lease ids rise.
+func (r *registrar) requireNoSuccessor(ctx context.Context) *Error {
+	var document struct{ Instances []struct{ ID, Lease string } }
+	read := request{method: http.MethodGet, route: r.serviceRoute, query: fields{"all": ""}, lease: r.lease}
+	if _, err := r.client.call(ctx, read, &document); err != nil {
+		return err
+	}
+	for _, other := range document.Instances {
+		if other.ID == r.instance.ID && other.Lease > r.lease.id {
+			return &Error{Code: "conflict", Detail: fmt.Sprintf("another process has registered %s of %s", other.ID, r.service)}
+		}
+	}
+	return nil
+}
+
+func (r *registrar) waitForPort(ctx context.Context) {
+	dialer := net.Dialer{Timeout: attemptTimeout}
+	for begun := r.client.now(); !r.options.SkipPortCheck && ctx.Err() == nil; sleep(ctx, portCheckInterval) {
+		connection, err := dialer.DialContext(ctx, "tcp", r.instance.HostPort())
+		if err == nil {
+			connection.Close()
+			return
+		}
+		if r.client.now()-begun >= portWarningDelay {
+			r.noteTrouble(err.Error())
+		}
+	}
+}
+
+func (r *registrar) body() []byte {
+	i := r.instance
+	document := object{"lease": r.lease.id, "address": i.Address, "port": i.Port}
+	if len(i.Tags) > 0 {
+		document["tags"] = i.Tags
+	}
+	if i.Zone != "" {
+		document["zone"] = i.Zone
+	}
+	if i.Weight != 0 {
+		document["weight"] = i.Weight
+	}
+	if len(i.Metadata) > 0 {
+		document["metadata"] = i.Metadata
+	}
+	return encode(document)
+}
+
+// drain also waits if the cluster cannot be told, because callers may still have the instance.
+func (r *registrar) drain() {
+	if r.lease == nil {
+		return
+	}
+	ctx, cancel := r.client.untilClosed(context.Background())
+	defer cancel()
+	r.log(Logger.Info, "an instance is draining")
+	_, err := r.client.call(ctx, request{
+		method: http.MethodPut, route: r.route + "/drain", query: fields{"lease": r.lease.id},
+		body: encode(object{"draining": true}), lease: r.lease, timeout: r.client.releaseWait,
+	}, nil)
+	if err != nil && ctx.Err() == nil {
+		// The end of the leases takes the instance off the list too, even if its registration is still on its way.
+		r.log(Logger.Warn, "an instance could not be drained", "reason", err.Detail)
+		r.lease.revoke()
+		if r.former != nil {
+			r.former.revoke()
+		}
+	}
+	sleep(ctx, r.options.Drain)
+}
+
+// noteTrouble warns once until the instance is registered again.
+func (r *registrar) noteTrouble(reason string) {
+	if !r.isTroubled {
+		r.log(Logger.Warn, "an instance may not be registered; still trying", "reason", reason)
+	}
+	r.isRegistered = false
+	r.isTroubled = true
+}
+
+func (r *registrar) log(level func(Logger, string, ...any), message string, more ...any) {
+	r.client.log.add(level, message, append([]any{"service", r.service, "instance", r.instance.ID}, more...)...)
+}

@@ -1,3 +1,0 @@
-module lock
-
-go 1.19

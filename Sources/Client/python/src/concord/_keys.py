@@ -143,7 +143,7 @@ async def transaction(
 async def guard(caller: Caller, /, path: str, lock: str, *, fence: Fences = ()) -> None:
     """Makes the cluster refuse writes at and below `path` that lack the current token of `lock`.
 
-    Setting a guard that exists needs that token too, so call this while holding the lock.
+    This needs the right `kv:admin`. Setting a guard that exists needs the token too, so hold the lock meanwhile.
     """
     await caller.write(Request("PUT", url("guards", path), body={"lock": checked_path(lock)}), _written, fence)
 

@@ -15,12 +15,12 @@ from urllib.parse import quote, urlencode
 
 from . import _limits as limits
 from ._cluster import Cluster, Reply, Request
-from ._errors import ConcordError, Fenced, LeaseLost, NotFound, Unavailable, closed
+from ._errors import ConcordError, LeaseLost, Unavailable, closed
 from ._runtime import now
 from ._values import Fence, holder_of, milliseconds, take, url
 
 _ENDED = "its block has ended"
-_RELEASED = "somebody else has released the lock"
+_RELEASED = "somebody else has released it"
 
 
 class Tenure(abc.ABC):
@@ -138,16 +138,25 @@ class KeptLease(Tenure):
             self.abandon()
 
     async def _give_up(self) -> None:
-        """Only the answer to the release shows whether the lock was taken away since the last renewal."""
-        refusal = None
-        if self.lock:
-            refusal = await self._delete(url("locks", self.lock.lock), lease=self.id, token=self.lock.token)
-        if not refusal:
-            revoked = await asyncio.shield(self.revoke())
-            refusal = None if self.lock else revoked
+        """Looks whether the lock was taken away since the last renewal.
+
+        The revocation then releases it, in the same revision as the lease's keys, which the next holder may need.
+        """
+        cause = None
+        try:
+            if self.lock:
+                request = Request("GET", url("locks", self.lock.lock), cluster=self.cluster_id)
+                if await self.cluster.send(request, _token, patience=self.patience) != self.lock.token:
+                    cause = _RELEASED
+        except ConcordError as error:
+            cause = error.detail if isinstance(error, LeaseLost) else None
+        if not cause:
+            refusal = await asyncio.shield(self.revoke())
+            is_gone = isinstance(refusal, LeaseLost) and not refusal.outcome_unknown
+            cause = "it was revoked, or has expired" if is_gone else None
         # After the cutoff, the lease may simply have expired since the block ended.
-        if isinstance(refusal, NotFound | Fenced | LeaseLost) and not refusal.outcome_unknown and now() < self.cutoff:
-            raise self.error(refusal.detail if isinstance(refusal, LeaseLost) else _RELEASED)
+        if cause and now() < self.cutoff:
+            raise self.error(cause)
 
     def abandon(self) -> None:
         self.revoke()
@@ -158,11 +167,11 @@ class KeptLease(Tenure):
         if not self._revocation:
             # Nobody needs to wait for the end of a lease that is about to expire.
             is_owed = now() < self.cutoff
-            self._revocation = self.cluster.runtime.spawn(self._delete(f"/v1/leases/{self.id}"), is_owed=is_owed)
+            self._revocation = self.cluster.runtime.spawn(self._delete(), is_owed=is_owed)
         return self._revocation
 
-    async def _delete(self, path: str, **query: object) -> ConcordError | None:
-        request = Request("DELETE", path, query, cluster=self.cluster_id, is_write=True, is_release=True)
+    async def _delete(self) -> ConcordError | None:
+        request = Request("DELETE", f"/v1/leases/{self.id}", cluster=self.cluster_id, is_write=True, is_release=True)
         try:
             await self.cluster.send(request, lambda _: None, patience=self.patience)
         except ConcordError as error:
@@ -303,7 +312,7 @@ class Keeper:
     async def _confirm(self, lease: KeptLease, lock: Fence, sent: float, revision: int) -> None:
         """Something that the lease owns has changed, so the renewal counts only if the lock is still held."""
         request = Request("GET", url("locks", lock.lock), cluster=lease.cluster_id, is_renewal=True)
-        tokens = await self._ask([lease], request, lambda it: [h.token if (h := holder_of(it.document)) else 0])
+        tokens = await self._ask([lease], request, lambda reply: [_token(reply)])
         if tokens == [lock.token]:
             lease.confirmed = revision
             lease.renew(sent, revision)
@@ -331,6 +340,11 @@ class Keeper:
     def _rest(self, lease: KeptLease) -> None:
         lease.is_renewing = False
         self._look_at(lease.sent + lease.ttl / 3)
+
+
+def _token(lock: Reply) -> int:
+    holder = holder_of(lock.document)
+    return holder.token if holder else 0
 
 
 def _process() -> str:

@@ -93,7 +93,7 @@ class Stream(_Reader[T]):
 
 
 class View(Stream[T]):
-    """A stream of states. A slow reader skips to the latest one."""
+    """A stream of states. A slow reader skips to the latest one, and `latest` does not advance it."""
 
     def latest(self) -> T:
         """Returns the last known state without a request, also in an outage. Only the first state is waited for."""
@@ -127,7 +127,7 @@ class AsyncStream(_Reader[T]):
 
 
 class AsyncView(AsyncStream[T]):
-    """A stream of states. A slow reader skips to the latest one."""
+    """A stream of states. A slow reader skips to the latest one, and `latest` does not advance it."""
 
     async def latest(self) -> T:
         """Returns the last known state without a request, also in an outage. Only the first state is waited for."""

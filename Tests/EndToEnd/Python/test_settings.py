@@ -1,0 +1,106 @@
+"""Arguments and variables, as people write them."""
+
+import inspect
+import os
+import pickle
+import tempfile
+import threading
+from pathlib import Path
+from unittest import mock
+
+import concord
+from scripted import Scripted, problem, suspend
+
+OLD, NEW = (f"concord_app_{digit * 64}" for digit in "01")
+
+
+class Settings(Scripted):
+    def setUp(self):
+        super().setUp()
+        self.file = Path(self.enterContext(tempfile.TemporaryDirectory())) / "token"
+
+    def tokens_sent(self):
+        return [it.headers.get("Authorization", "").removeprefix("Bearer ") for it in self.seen]
+
+    def test_endpoints_are_urls_or_host_and_port(self):
+        for given, meant in {
+            "a:1, b:2\n": "http://a:1,http://b:2",
+            "HTTPS://Example.test/concord/": "https://example.test:443/concord",
+            "[::1]:7400,[::1]:7400": "http://[::1]:7400",
+        }.items():
+            self.assertEqual(repr(concord.Client(given)), f"<concord.Client {meant}>")
+
+    def test_a_wrong_endpoint_is_named_without_its_password(self):
+        for given in ["a", "a:0", "a:65536", "ftp://a:1", "a:1/x", "http://a/v1/kv", "http://a?x", "http://u:secret@a"]:
+            with self.subTest(given), self.assertRaisesRegex(ValueError, "is not an endpoint") as caught:
+                concord.Client([given])
+            self.assertNotIn("secret", str(caught.exception))
+        self.assertRaisesRegex(ValueError, "empty", concord.Client, [])
+
+    def test_arguments_win_over_variables_and_a_token_file_over_a_token(self):
+        self.file.write_text(NEW)
+        variables = {"CONCORD_ENDPOINTS": self.endpoints[0], "CONCORD_TOKEN": OLD, "CONCORD_CA_FILE": ""}
+        with mock.patch.dict(os.environ, variables):
+            concord.Client().get("/a")
+            os.environ["CONCORD_TOKEN_FILE"] = str(self.file)
+            concord.Client().get("/a")
+            concord.Client(token=OLD).get("/a")
+        self.assertEqual(self.tokens_sent(), [OLD, NEW, OLD])
+
+    def test_token_files_of_any_editor_work(self):
+        for encoding in ["ascii", "utf-8-sig", "utf-16"]:
+            self.file.write_text(f"{OLD}\r\n", encoding)
+            concord.Client(self.endpoints, token_file=self.file).get("/a")
+        self.assertEqual(self.tokens_sent(), [OLD] * 3)
+
+    def test_a_misplaced_token_is_refused_and_not_quoted(self):
+        for arguments in [{"token": f"Bearer {OLD}"}, {"token": f"{OLD}\r\nX: y"}, {"token_file": OLD}]:
+            with self.assertRaises(ValueError) as caught:
+                concord.Client(self.endpoints, **arguments)
+            self.assertNotIn("0000", str(caught.exception))
+
+    def test_a_token_file_is_read_again_but_not_while_it_is_empty(self):
+        self.file.write_text(OLD)
+        client = concord.Client(self.endpoints, token_file=self.file)
+        for text in ["", NEW]:
+            self.file.write_text(text)
+            suspend(10)
+            client.get("/a")
+        self.assertEqual(self.tokens_sent(), [OLD, NEW])
+
+    def test_a_pipe_is_read_once(self):
+        os.mkfifo(self.file)
+        threading.Thread(target=self.file.write_text, args=(OLD,)).start()
+        client = concord.Client(self.endpoints, token_file=self.file)
+        self.script("GET", problem(401, "unauthenticated"))
+        self.assertRaises(concord.AccessDenied, client.get, "/a")
+
+    def test_unusable_tls_files_are_refused_at_once(self):
+        self.assertRaises(FileNotFoundError, concord.Client, self.endpoints, ca_file=self.file)
+        self.file.write_text("no certificate")
+        self.assertRaisesRegex(ValueError, "PEM", concord.Client, self.endpoints, ca_file=self.file)
+        self.assertRaisesRegex(ValueError, "certificate", concord.Client, self.endpoints, key_file=self.file)
+
+    def test_wrong_arguments_raise_before_anything_is_sent(self):
+        for path in ["a", "", "/a/", "/a//b", "/a/../b"]:
+            self.assertRaisesRegex(ValueError, "is not a path", self.client.get, path)
+        self.assertRaisesRegex(TypeError, "bytes or str", self.client.put, "/a", 5)
+        self.assertRaisesRegex(TypeError, "Fence", self.client.put, "/a", "", fence=17)
+        self.assertRaisesRegex(TypeError, "seconds", self.client.lock("/a", ttl="10s").__enter__)
+        self.assertRaisesRegex(ValueError, "finite", self.client.lock("/a", wait=float("nan")).__enter__)
+        self.assertRaisesRegex(ValueError, "connect to", self.client.register("web", "0.0.0.0", 80).__enter__)
+        self.assertRaisesRegex(ValueError, "60", concord.Client, self.endpoints, timeout=61)
+        self.assertEqual(self.seen, [])
+
+    def test_both_clients_have_the_same_documented_methods(self):
+        def methods(client):
+            names = [name for name in dir(client) if not name.startswith("_")]
+            self.assertTrue(all(getattr(client, name).__doc__ for name in names))
+            return {name: list(inspect.signature(getattr(client, name)).parameters) for name in names}
+
+        self.assertEqual(methods(self.client), methods(self.tasks))
+        self.assertEqual(methods(self.client)["lock"], ["path", "value", "ttl", "wait"])
+
+    def test_an_error_can_leave_a_worker_process(self):
+        error = pickle.loads(pickle.dumps(concord.Unavailable("timeout", "late", status=504, outcome_unknown=True)))
+        self.assertEqual((type(error), error.status, error.outcome_unknown), (concord.Unavailable, 504, True))

@@ -163,7 +163,7 @@ func (l *Lease) release(fence *Fence) *Error {
 		r = l.lockRead(*fence)
 	}
 	r.timeout = c.releaseWait
-	_, err := c.retry(ctx, r, c.deadline(r), &lock)
+	_, err := c.call(ctx, r, &lock)
 	reason := ""
 	if err != nil && err.Is(ErrLeaseLost) {
 		reason = err.Detail
@@ -197,8 +197,9 @@ func (l *Lease) revoke() <-chan struct{} {
 		defer cancel()
 		pace := c.newPace()
 		pace.budget = c.releaseWait
-		for ctx.Err() == nil {
+		for ctx.Err() == nil && c.takeSlot(ctx, never) == nil {
 			_, err := c.attempt(ctx, pace, r, nil, c.timeout, nil)
+			<-c.slots
 			if err == nil || !err.isTransient {
 				break
 			}

@@ -315,3 +315,16 @@ func TestLeasesOfDifferentAgesComeToShareOneRequest(t *testing.T) {
 	s.at(5.9)
 	s.expectNone(renewals)
 }
+
+func TestAFloodOfRetriesDoesNotPushALossOutOfTheLog(t *testing.T) {
+	s := newStage(t)
+	h := s.hold()
+	s.log.Lock()
+	for i := 0; i < 2*logBacklogMax; i++ {
+		s.client.log.failed(s.client.members.first(), &Error{}, false)
+	}
+	s.at(8)
+	expectError(t, h.Check(), ErrLeaseLost)
+	s.log.Unlock()
+	until(t, "the loss is logged", func() bool { return s.log.add("") == "error " })
+}

@@ -39,20 +39,20 @@ type logQueue struct {
 }
 
 func (q *logQueue) add(level func(Logger, string, ...any), message string, fields ...any) {
-	q.enqueue(func() { level(q.logger, "concord: "+message, fields...) })
+	q.enqueue(logBacklogMax, func() { level(q.logger, "concord: "+message, fields...) })
 }
 
 // flushed returns a channel that is closed once the logger has seen all earlier messages.
 func (q *logQueue) flushed() chan struct{} {
 	done := make(chan struct{})
-	q.enqueue(func() { close(done) })
+	q.enqueue(logBacklogMax, func() { close(done) })
 	return done
 }
 
-func (q *logQueue) enqueue(entry func()) {
+func (q *logQueue) enqueue(backlogMax int, entry func()) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if len(q.backlog) < logBacklogMax {
+	if len(q.backlog) < backlogMax {
 		q.backlog = append(q.backlog, entry)
 	}
 	if len(q.backlog) == 1 {
@@ -75,7 +75,7 @@ func (q *logQueue) drain(entry func()) {
 
 // failed reports one attempt, and warns once per outage.
 func (q *logQueue) failed(m *member, err *Error, haveAllFailed bool) {
-	q.add(Logger.Debug, "an attempt has failed", "endpoint", m.url, "error", err)
+	q.enqueue(logBacklogMax/2, func() { q.logger.Debug("concord: an attempt has failed", "endpoint", m.url, "error", err) })
 	if haveAllFailed && q.setOutage(true) {
 		q.add(Logger.Warn, "no member can serve requests; still trying", "endpoint", m.url, "error", err.withOutcome(false))
 	}

@@ -62,6 +62,10 @@ final class JobSite: Sendable {
         threads.start("resources") { [self] in
             while !isOver.wait(for: .milliseconds(40)) { ledger.withLock { $0.advance() } }
         }
+    }
+
+    /// Called before the first fault.
+    func startProbes() {
         for address in cluster.addresses { threads.start("probe") { self.probe(address) } }
     }
 

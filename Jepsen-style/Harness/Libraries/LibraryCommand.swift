@@ -29,7 +29,10 @@ enum LibraryCommand {
         guard let source = sources[library], let file = HostTools.bundled("libraries/\(source.file)") else {
             return [URL(fileURLWithPath: library).path]
         }
-        guard library == "go" else { return [source.tool, "-B", file] }
+        guard library == "go" else {
+            // The `python3` of a version manager is a script that takes longer to start than the interpreter.
+            return [try HostTools.run(source.tool, ["-c", "import sys; print(sys.executable)"]), "-B", file]
+        }
         let build = "cd \"${0%/*}\" && exec go build -buildvcs=false -o \"$1\" ."
         do { try HostTools.run("sh", ["-c", build, file, built(in: directory)]) } catch {
             throw RunError("\(file) could not be built: \(error)")

@@ -7,6 +7,8 @@ import Synchronization
 struct TrialRun {
     /// How long clients keep working once the cluster has recovered.
     private static let calmSeconds = 2.0
+    /// How long the run waits for the programs of a library, of which a dozen may start at once on a busy machine.
+    private static let startingTime = Duration.seconds(30)
 
     private let options: RunOptions
     private let directory: String
@@ -97,6 +99,15 @@ struct TrialRun {
 
     private var isBroken: Bool { adapterFailure != nil || library?.isBroken == true || !unexpectedEnds.isEmpty }
 
+    private var isLibraryWorking: Bool {
+        if let jobs {
+            return jobs.locks.allSatisfy { lock in jobs.ledger.withLock { $0.jobs.contains { $0.holder.lock == lock } }
+            }
+        }
+        let counts = recorder.counts
+        return counts.changes > 0 && (counts.deliveries > 0 || workload is LibraryRegisterWorkload)
+    }
+
     private func start() throws {
         let hasSmallBuffers = options.kinds.contains { $0.nemesis is PoorLinkNemesis }
         cluster.proxy.start(seed: options.seed, hasSmallBuffers: hasSmallBuffers)
@@ -126,6 +137,8 @@ struct TrialRun {
         report.began = recorder.time
         let clients = RunThreads()
         clients.startClients(options.clientsCount, of: workload, until: stepsEnd, recovered: recovered) { client($0) }
+        if options.library != nil { eventually(within: Self.startingTime) { isBroken || isLibraryWorking } }
+        jobs?.startProbes()
         let context = FaultContext(
             cluster: cluster, recorder: recorder, options: options, jobs: jobs, agents: agents, schedule: schedule,
             library: library)

@@ -13,7 +13,8 @@ import concord
 
 __all__ = ["concord"]
 
-logging.basicConfig(level=logging.DEBUG, format="%(asctime)s %(levelname)s %(message)s")
+logging.basicConfig(format="%(asctime)s %(levelname)s %(message)s")
+logging.getLogger("concord").setLevel(logging.DEBUG)
 
 
 def say(line: str) -> None:

@@ -6,8 +6,6 @@ import json
 import sys
 import time
 
-sys.dont_write_bytecode = True
-
 import lines
 from lines import concord, seconds
 

@@ -21,10 +21,15 @@ def send(invoice: int, fence: int) -> None: calls.append("send")
 async def settle(fence: int) -> None: calls.append("settle")
 def schedule_jobs(lock: "concord.Lock") -> None: calls.append("lead")
 def write_report(run: "concord.Run") -> None: calls.append("report")
+def send_digest(run: "concord.Run") -> None: pass
 server = http.server.HTTPServer(("127.0.0.1", 0), http.server.BaseHTTPRequestHandler)
 threading.Thread(target=server.serve_forever, daemon=True).start()
 port, shutdown = server.server_port, threading.Event()
 shutdown.set()
+def run_for_a_while(path, *arguments, **options):
+    looping = concord.Client()
+    threading.Timer(2, looping.close).start()
+    looping.run_each(path, *arguments, **options)
 """
 AFTER_THE_GUIDE = """
 asyncio.run(bill(concord.AsyncClient()))
@@ -61,7 +66,8 @@ class Installed(Real):
         release = (ROOT / "Sources/Tool/ConcordCommandLine/Release.swift").read_text()
         version = re.search(r'version = "(.*)"', release)[1]
         python = self.install(f"wheels/concord_client-{version}-py3-none-any.whl")
-        Path("guide.py").write_text(READER + blocks("docs/guides/python.md") + AFTER_THE_GUIDE + blocks("README.md"))
+        guide = blocks("docs/guides/python.md").replace("client.run_each(", "run_for_a_while(")
+        Path("guide.py").write_text(READER + guide + AFTER_THE_GUIDE + blocks("README.md"))
         run(python, "-W", "error", "guide.py")
         self.assertEqual(self.client.get("/invoices/17").text, "paid")
         self.assertRaises(concord.Fenced, self.client.put, "/invoices/17", "open")

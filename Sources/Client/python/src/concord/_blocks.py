@@ -91,6 +91,11 @@ class _Interruption:
         if self._is_armed and not self._has_fired:
             self._has_fired = self._task.cancel()
 
+    @property
+    def is_cancelled(self) -> bool:
+        """Work that was told to stop may return before it is done."""
+        return self._task.cancelling() > self._earlier_requests
+
     def disarm(self) -> bool:
         """Returns whether this object has cancelled the task, and nobody else has."""
         self._is_armed = False
@@ -113,11 +118,13 @@ class AsyncBlock(_Entries[H]):
     async def __aexit__(self, kind: object, raised: BaseException | None, traceback: object) -> None:
         tenure = self._pop()
         runtime = tenure.cluster.runtime
-        is_interrupted = self._interruptions.pop(tenure).disarm() and isinstance(raised, asyncio.CancelledError)
+        interruption = self._interruptions.pop(tenure)
+        succeeded = raised is None and not interruption.is_cancelled
+        is_interrupted = interruption.disarm() and isinstance(raised, asyncio.CancelledError)
         if runtime.is_inherited:
             return
         try:
-            await asyncio.wrap_future(runtime.submit(tenure.finish(raised is None)))
+            await asyncio.wrap_future(runtime.submit(tenure.finish(succeeded)))
         except ConcordError as failure:
             if is_interrupted or _replaces(failure, raised):
                 raise failure from raised

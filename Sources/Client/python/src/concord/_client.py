@@ -9,8 +9,9 @@ from typing import Self, TypeVar
 from . import _keys, _locks, _methods, _schedules, _services, _watches
 from ._blocks import AsyncBlock, Block
 from ._caller import Core
-from ._errors import LeaseLost, Unavailable
+from ._errors import ConcordError, LeaseLost, Unavailable
 from ._handles import Lock, Run
+from ._runtime import logger
 from ._settings import TLS, AccessToken, File, Settings
 from ._values import Duration, Value, seconds
 
@@ -88,25 +89,52 @@ class Client(_Base):
         path: str,
         job: Callable[[Run], object],
         *,
-        period: Duration | str,
+        period: Duration | str | None = None,
         offset: Duration = 0,
+        cron: str | None = None,
+        zone: str | None = None,
+        late: Duration | None = None,
         retry: bool = False,
-        ttl: Duration = 10,
+        ttl: Duration | None = None,
         wait: Duration | None = None,
     ) -> bool:
-        """Calls `job` under the lock, unless the current period has had a run anywhere. Returns whether it did.
+        """Calls `job` under the lock, unless the current period or occurrence has had a run. Returns whether it did.
 
-        `period` is a duration, or text such as "1h" or "month". Periods are in UTC, and begin `offset` later. The run
-        is recorded as a failure if `job` raises. With `retry`, the job runs unless the period has had a success. The
-        wait for a held lock ends after `wait`, or with the period.
+        `period` is a duration, or text such as "1h" or "month". Periods are in UTC, and begin `offset` later. Or else
+        `cron`, such as "0 7 * * 1-5", names times in `zone`, of which the latest may start for `late`, by default an
+        hour. A call that is slightly early waits for its time.
+
+        The run is recorded as a failure if `job` raises. With `retry`, the job runs unless it has had a success. The
+        wait for a held lock ends after `wait`, or when the run can no longer start. `ttl` is 10 s, with `cron` 120 s.
         """
-        fields = _schedules.schedule(period, offset)
+        runs = _schedules.Job(path, _schedules.timetable(period, offset, cron, zone, late), retry, ttl, wait)
         try:
-            with Block(self._core, lambda caller: _schedules.start(caller, path, fields, retry, ttl, wait)) as run:
+            with Block(self._core, runs.start_once) as run:
                 _not_async(job(run))
         except _schedules.NotDue:
             return False
         return True
+
+    def run_each(
+        self,
+        path: str,
+        job: Callable[[Run], object],
+        *,
+        cron: str,
+        zone: str | None = None,
+        late: Duration | None = None,
+        retry: bool = False,
+        ttl: Duration | None = None,
+    ) -> None:
+        """Like `run_once` at each time that `cron` names, until the client is closed.
+
+        Outages and the exceptions of `job` are logged, and do not end it. A lasting refusal does.
+        """
+        runs = _schedules.Job(path, _schedules.timetable(None, 0, cron, zone, late), retry, ttl, None)
+        while not self._core.settings.is_closed:
+            with _Turn() as turn, Block(self._core, runs.start_next) as run:
+                turn.run = run
+                _not_async(job(run))
 
     def close(self) -> None:
         """Ends all streams and registrations. Blocks that still hold a lease lose it, and release it when they end."""
@@ -160,22 +188,44 @@ class AsyncClient(_Base):
         path: str,
         job: Callable[[Run], Awaitable[object]],
         *,
-        period: Duration | str,
+        period: Duration | str | None = None,
         offset: Duration = 0,
+        cron: str | None = None,
+        zone: str | None = None,
+        late: Duration | None = None,
         retry: bool = False,
-        ttl: Duration = 10,
+        ttl: Duration | None = None,
         wait: Duration | None = None,
     ) -> bool:
-        """Like `Client.run_once`. A loss cancels `job`."""
-        fields = _schedules.schedule(period, offset)
+        """Like `Client.run_once`. A loss cancels `job`, and a run that was cancelled has failed."""
+        runs = _schedules.Job(path, _schedules.timetable(period, offset, cron, zone, late), retry, ttl, wait)
         try:
-            async with AsyncBlock(
-                self._core, lambda caller: _schedules.start(caller, path, fields, retry, ttl, wait)
-            ) as run:
+            async with AsyncBlock(self._core, runs.start_once) as run:
                 await job(run)
         except _schedules.NotDue:
             return False
         return True
+
+    async def run_each(
+        self,
+        path: str,
+        job: Callable[[Run], Awaitable[object]],
+        *,
+        cron: str,
+        zone: str | None = None,
+        late: Duration | None = None,
+        retry: bool = False,
+        ttl: Duration | None = None,
+    ) -> None:
+        """Like `Client.run_each`. It also ends when the task is cancelled."""
+        runs = _schedules.Job(path, _schedules.timetable(None, 0, cron, zone, late), retry, ttl, None)
+        while not self._core.settings.is_closed:
+            with _Turn() as turn:
+                async with AsyncBlock(self._core, runs.start_next) as run:
+                    turn.run = run
+                    await job(run)
+            if (task := asyncio.current_task()) and task.cancelling():
+                raise asyncio.CancelledError  # The job has swallowed it.
 
     async def close(self) -> None:
         """Like `Client.close`."""
@@ -211,6 +261,21 @@ class _Campaign:
         if self._term is None:
             return self._has_led and isinstance(raised, Unavailable)
         return not self.is_over and isinstance(raised, LeaseLost) and self._term._tenure.was_lost
+
+
+class _Turn:
+    """Surrounds each run of a repeated job, and logs its failure instead of raising it."""
+
+    run: Run | None = None
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, kind: object, raised: BaseException | None, traceback: object) -> bool:
+        if self.run and isinstance(raised, Exception):
+            logger.error("the run of %s for %s has failed", self.run.path, self.run.occurrence, exc_info=raised)
+            return True
+        return isinstance(raised, ConcordError) and raised.code == "closed"
 
 
 def _not_async(result: T) -> T:

@@ -84,16 +84,23 @@ class Lock(Lease):
 class Run(Lock):
     """The run of a scheduled job, which holds the job's lock."""
 
-    def __init__(self, kept: KeptLease, fence: Fence, start: datetime, end: datetime) -> None:
+    def __init__(self, kept: KeptLease, fence: Fence, start: datetime, end: datetime, occurrence: str | None) -> None:
         super().__init__(kept, fence)
         self._start = start
         self._end = end
+        self._occurrence = occurrence
+
+    @property
+    def occurrence(self) -> str | None:
+        """With `cron`, the time for which the run counts, in its zone, such as "2027-03-04T07:00"."""
+        return self._occurrence
 
     @property
     def period_start(self) -> datetime:
-        """The beginning of the period for which the run counts, in UTC. A run may start shortly before it."""
+        """The beginning of the period for which the run counts, or the time of its occurrence, in UTC."""
         return self._start
 
     @property
     def period_end(self) -> datetime:
+        """The beginning of the next period, or the time of the next occurrence. A run may outlast it."""
         return self._end

@@ -47,8 +47,17 @@ EXIT_WAIT = 2.0
 # A waiting lock request asks for the first time and is repeated after the second, in case its connection has died.
 LOCK_WAIT = 60.0
 LOCK_REPEAT = 20.0
+
 # The start of a run names the time, which the leader requires to be within a minute of its own.
 START_MAX = 30.0
+# No member grants a run earlier than this before its period.
+EARLY_MAX = 60.0
+# With these, a calendar's job outlasts a restart of the whole cluster.
+CALENDAR_TTL = 120.0
+CALENDAR_OUTAGE_MAX = 600.0
+# A long wait for an occurrence asks again after this time, in case a zone's rules have changed.
+CALENDAR_PAUSE_MAX = 600.0
+CALENDAR_ERROR_PAUSE = 5.0
 
 # Members send a line this often on an idle stream. Three missing lines mean that the connection is dead.
 PROGRESS = 2.0

@@ -19,7 +19,7 @@ from . import _limits as limits
 
 T = TypeVar("T")
 
-_logger = logging.getLogger("concord")
+logger = logging.getLogger("concord")
 
 if sys.platform == "linux":
     _CLOCK = time.CLOCK_BOOTTIME
@@ -71,9 +71,9 @@ class Runtime:
 
     def log(self, level: int, message: str, *arguments: object) -> None:
         """Handlers run on a thread of their own, so that a full pipe cannot delay a renewal."""
-        if _logger.isEnabledFor(level) and self._records.qsize() < limits.LOG_RECORDS_MAX:
-            file, line, function, _ = _logger.findCaller(stacklevel=2)
-            self._records.put(_logger.makeRecord(_logger.name, level, file, line, message, arguments, None, function))
+        if logger.isEnabledFor(level) and self._records.qsize() < limits.LOG_RECORDS_MAX:
+            file, line, function, _ = logger.findCaller(stacklevel=2)
+            self._records.put(logger.makeRecord(logger.name, level, file, line, message, arguments, None, function))
 
     def _handle_records(self) -> None:
         while True:
@@ -82,7 +82,7 @@ class Runtime:
                 record.set()
             else:
                 with contextlib.suppress(Exception):
-                    _logger.handle(record)
+                    logger.handle(record)
 
     def finish(self) -> None:
         with contextlib.suppress(TimeoutError):

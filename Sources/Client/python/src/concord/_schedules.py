@@ -1,6 +1,7 @@
-"""Starts the run of a scheduled job, and records its result."""
+"""Starts the runs of a scheduled job, and records their results."""
 
 import asyncio
+import logging
 import math
 import time
 from dataclasses import dataclass
@@ -9,7 +10,7 @@ from datetime import UTC, datetime
 from . import _limits as limits
 from ._caller import Caller
 from ._cluster import Reply, Request
-from ._errors import ConcordError, Unavailable
+from ._errors import ConcordError, Conflict, Unavailable, closed
 from ._handles import Run
 from ._leases import KeptLease, while_alive
 from ._locks import Contender
@@ -18,35 +19,109 @@ from ._values import Document, Duration, Fence, milliseconds, seconds, take, url
 
 
 class NotDue(Exception):
-    """The period has had its run, or the lock was not free in time."""
+    """The period or occurrence has had its run or is too long ago, or the lock was not free in time."""
 
 
 @dataclass(frozen=True)
 class _Answer:
+    outcome: str
     token: int | None
-    is_blocked: bool
+    occurrence: str | None
     start: datetime
     end: datetime
-    time_left: float
-    """The seconds until callers count for the next period."""
+    lead: float
+    """The seconds until the start, by the leader's clock."""
+    wait: float
+    """If the run is blocked, the seconds in which it can still start. Otherwise, those until the next is due."""
+    has_conflict: bool
 
 
-def schedule(period: Duration | str, offset: Duration) -> Document:
+def timetable(
+    period: Duration | str | None, offset: Duration, cron: str | None, zone: str | None, late: Duration | None
+) -> Document:
     shift = seconds(offset, "offset", least=-math.inf)
-    return {
-        "period": period if isinstance(period, str) else milliseconds(seconds(period, "period")),
-        "offset": milliseconds(shift) if shift else None,
-    }
+    if period is not None and (cron, zone, late) == (None, None, None):
+        length = period if isinstance(period, str) else milliseconds(seconds(period, "period"))
+        return {"period": length, "offset": milliseconds(shift) if shift else None}
+    if period is not None or shift or cron is None:
+        raise ValueError("give either period, with an optional offset, or cron, with an optional zone and late")
+    fields = {"cron": cron, "zone": zone, "late": None if late is None else milliseconds(seconds(late, "late"))}
+    return {name: it for name, it in fields.items() if it is not None}
 
 
-async def start(caller: Caller, path: str, fields: Document, retry: bool, ttl: Duration, wait: Duration | None) -> Run:
-    """One request takes the lock and records the run. If the lock is held, this waits for it and asks again."""
-    contender = Contender(caller, path, ttl, wait)
+class Job:
+    """One caller's view of a schedule."""
 
-    async def ask(kept: KeptLease) -> _Answer:
+    def __init__(self, path: str, fields: Document, retry: bool, ttl: Duration | None, wait: Duration | None) -> None:
+        self._path = path
+        self._fields = {**fields, "retry": retry}
+        self._is_calendar = "cron" in fields
+        self._ttl = ttl if ttl is not None else limits.CALENDAR_TTL if self._is_calendar else 10
+        self._wait = wait
+        self._has_answer = False
+
+    async def start_once(self, caller: Caller) -> Run:
+        """Waits for an occurrence if the call is slightly early. Raises NotDue."""
+        awaited = None
+        while not isinstance(outcome := await self._try(caller), Run):
+            # A caller whose clock is far ahead would otherwise be early for one occurrence after another.
+            if outcome.outcome != "early" or awaited not in (None, outcome.occurrence):
+                raise NotDue
+            awaited = outcome.occurrence
+            await _pause(caller, outcome.wait)
+        return outcome
+
+    async def start_next(self, caller: Caller) -> Run:
+        """Waits, through any outage, for an occurrence that nobody has started and this caller has not tried."""
         while True:
-            body = {**fields, "lease": kept.id, "retry": retry, "time_ms": round(time.time() * 1000)}
-            request = Request("POST", url("schedules", path), body=body, cluster=kept.cluster_id, is_write=True)
+            try:
+                outcome = await self._try(caller)
+            except ConcordError as error:
+                may_pass = self._has_answer and error.code in ("conflict", "no_space", "limit_exceeded")
+                if not (may_pass or (isinstance(error, Unavailable) and error.code != "conflict")):
+                    raise
+                caller.cluster.runtime.log(logging.WARNING, "cannot start %s; still trying: %s", self._path, error)
+                await _pause(caller, limits.CALENDAR_ERROR_PAUSE)
+                continue
+            if isinstance(outcome, Run):
+                self._fields["after_ms"] = round(outcome.period_start.timestamp() * 1000)
+                return outcome
+            await _pause(caller, limits.BACKOFF_MAX if outcome.outcome == "blocked" else outcome.wait)
+
+    async def _try(self, caller: Caller) -> Run | _Answer:
+        """One request takes the lock and records the run. If the lock is held, this waits for it and asks again."""
+        contender = Contender(caller, self._path, self._ttl, self._wait)
+        lock_deadline = contender.deadline
+        if self._is_calendar and self._wait is None:
+            contender.deadline = now() + limits.CALENDAR_OUTAGE_MAX
+
+        async def attempt(kept: KeptLease) -> Run | tuple[KeptLease, _Answer]:
+            nonlocal lock_deadline
+            answer = await self._ask(contender, kept)
+            if answer.outcome == "blocked":
+                lock_deadline = min(lock_deadline, now() + answer.wait)
+                contender.deadline = lock_deadline
+                if now() < lock_deadline and await contender.claim(kept, None, lock_deadline) is not None:
+                    answer = await self._ask(contender, kept)
+            if answer.token is None:
+                return kept, answer
+            fence = kept.hold(self._path, answer.token)
+            kept.record_result = lambda succeeded: _record(kept, fence, succeeded)
+            await asyncio.sleep(min(answer.lead, limits.EARLY_MAX))
+            return Run(kept, fence, answer.start, answer.end, answer.occurrence)
+
+        outcome = await contender.run(attempt)
+        if isinstance(outcome, Run):
+            return outcome
+        # The lease may have got the lock in vain.
+        kept, answer = outcome
+        await asyncio.wait([kept.revoke()], timeout=limits.RELEASE_WAIT)
+        return answer
+
+    async def _ask(self, contender: Contender, kept: KeptLease) -> _Answer:
+        while True:
+            body = {**self._fields, "lease": kept.id, "time_ms": round(time.time() * 1000)}
+            request = Request("POST", url("schedules", self._path), body=body, cluster=kept.cluster_id, is_write=True)
             # If this lease may have started the run, another would be skipped as if somebody else did the work.
             was_certain = contender.may_start_over
             contender.may_start_over = False
@@ -55,45 +130,46 @@ async def start(caller: Caller, path: str, fields: Document, retry: bool, ttl: D
             except ConcordError as error:
                 contender.may_start_over = was_certain and not error.outcome_unknown
                 error.outcome_unknown = not contender.may_start_over
-                has_time = wait is not None and now() < contender.deadline
+                if self._is_calendar and error.code == "invalid_request" and "unknown member" in error.detail:
+                    detail = "a member's release has no calendars; upgrade all members"
+                    raise Conflict("conflict", detail, outcome_unknown=error.outcome_unknown) from None
+                has_time = now() < contender.deadline < math.inf and error.code != "conflict"
                 if not isinstance(error, Unavailable) or not (error.outcome_unknown or has_time):
                     raise
-            else:
-                contender.may_start_over = answer.token is None
-                return answer
-
-    async def attempt(kept: KeptLease) -> Run | KeptLease:
-        answer = await ask(kept)
-        if answer.is_blocked:
-            contender.deadline = min(contender.deadline, now() + answer.time_left)
-            if now() < contender.deadline and await contender.claim(kept, None, contender.deadline) is not None:
-                answer = await ask(kept)
-        if answer.token is None:
-            return kept
-        fence = kept.hold(path, answer.token)
-        kept.record_result = lambda succeeded: _record(kept, fence, succeeded)
-        return Run(kept, fence, answer.start, answer.end)
-
-    outcome = await contender.run(attempt)
-    if isinstance(outcome, Run):
-        return outcome
-    # The lease may have got the lock in vain.
-    await asyncio.wait([outcome.revoke()], timeout=limits.RELEASE_WAIT)
-    raise NotDue
+                continue
+            contender.may_start_over = answer.token is None
+            self._has_answer = True
+            if answer.has_conflict:
+                kept.cluster.runtime.log(logging.WARNING, "two different schedules share the lock %s", self._path)
+            return answer
 
 
 def _answer(reply: Reply) -> _Answer:
-    names = ("period_start_ms", "period_end_ms", "time_ms")
-    begin, end, leader_time = (take(reply.document, name, int) / 1000 for name in names)
-    # A call counts for the next period a tenth of a period early, and at most a minute.
-    early = min((end - begin) / 10, 60)
+    document = reply.document
+    start, end, leader_time = (take(document, f"{it}_ms", int) / 1000 for it in ("period_start", "period_end", "time"))
+    # A call shortly before a period counts for it.
+    rest_of_period = end - min((end - start) / 10, limits.EARLY_MAX) - leader_time
     return _Answer(
-        token=take(reply.document, "token", int) if reply.document["outcome"] == "started" else None,
-        is_blocked=reply.document["outcome"] == "blocked",
-        start=datetime.fromtimestamp(begin, UTC),
+        outcome=take(document, "outcome", str),
+        token=take(document, "token", int) if document["outcome"] == "started" else None,
+        occurrence=document.get("occurrence"),
+        start=datetime.fromtimestamp(start, UTC),
         end=datetime.fromtimestamp(end, UTC),
-        time_left=end - early - leader_time,
+        lead=start - leader_time,
+        wait=take(document, "wait_ms", int) / 1000 if "wait_ms" in document else rest_of_period,
+        has_conflict=bool(document.get("conflict")),
     )
+
+
+async def _pause(caller: Caller, duration: float) -> None:
+    """Waits for a time of the calendar. It returns sooner if the wait is long or the wall clock jumps."""
+    end = now() + min(max(duration, limits.BACKOFF_MIN), limits.CALENDAR_PAUSE_MAX)
+    drift = time.time() - now()
+    async with while_alive(caller.leases):
+        while (left := end - now()) > 0 and abs(time.time() - now() - drift) < 1:
+            await asyncio.sleep(min(left, 1))
+            if caller.core.settings.is_closed:
+                raise closed()
 
 
 async def _record(kept: KeptLease, fence: Fence, succeeded: bool) -> None:

@@ -1,0 +1,42 @@
+"""Jobs by calendar, on a real member."""
+
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from datetime import UTC, datetime, timedelta
+from zoneinfo import ZoneInfo
+
+import concord
+from launcher import PATIENCE, until
+from real import Real
+
+ZONE = "Asia/Kolkata"
+
+
+def daily(ago):
+    """Returns a calendar whose latest occurrence was so many minutes ago, and its time."""
+    time = (datetime.now(UTC) - timedelta(minutes=ago)).astimezone(ZoneInfo(ZONE)).replace(second=0, microsecond=0)
+    return {"cron": f"{time.minute} {time.hour} * * *", "zone": ZONE}, time
+
+
+class Calendars(Real):
+    def test_an_occurrence_runs_once_unless_it_is_too_long_ago(self):
+        runs, (calendar, time) = [], daily(ago=90)
+        ran = [self.client.run_once(self.path, runs.append, late=late, **calendar) for late in (None, 7200, 7200)]
+        self.assertEqual(ran, [False, True, False])
+        self.assertEqual((runs[0].occurrence, runs[0].period_start), (f"{time:%Y-%m-%dT%H:%M}", time))
+
+    def test_one_of_two_loops_runs_the_occurrence_and_both_end_with_their_client(self):
+        def job(run):
+            runs.append(run)
+            has_run.set()
+
+        runs, has_run = [], threading.Event()
+        with ThreadPoolExecutor() as threads, self.client:
+            loops = [threads.submit(self.client.run_each, self.path, job, **daily(ago=5)[0]) for _ in range(2)]
+            self.assertTrue(has_run.wait(PATIENCE))
+            until(lambda: self.admin.get(f"/v1/schedules{self.path}")["state"] == "ok", "the result")
+        self.assertEqual(([loop.result() for loop in loops], len(runs)), ([None, None], 1))
+
+    def test_a_wrong_calendar_ends_the_loop(self):
+        for calendar, word in [({"cron": "61 * * * *"}, "minute"), ({"cron": "@daily", "zone": "Mars/Base"}, "zone")]:
+            self.assertRaisesRegex(concord.ConcordError, word, self.client.run_each, self.path, self.fail, **calendar)

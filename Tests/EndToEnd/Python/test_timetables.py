@@ -1,0 +1,85 @@
+"""When a scheduled job asks and starts, against scripted members."""
+
+import asyncio
+import contextlib
+import time
+from unittest import mock
+
+import concord
+from launcher import PATIENCE
+from scripted import BROKEN, TTL, Answer, Scripted, problem, suspend
+
+START, RESULT = "POST /v1/schedules", "PATCH /v1/schedules"
+
+
+def answer(outcome, start=0, **fields):
+    times = {"time_ms": 0, "period_start_ms": start, "period_end_ms": start + 3_600_000}
+    return Answer({"outcome": outcome, "token": 7, "occurrence": f"at {start}", **times, **fields})
+
+
+class Timetables(Scripted):
+    def results(self):
+        return [it.body["succeeded"] for it in self.requests(RESULT)]
+
+    def test_a_period_and_a_calendar_exclude_each_other(self):
+        for options in [{}, {"period": 1, "cron": "@daily"}, {"period": 1, "zone": "UTC"}, {"cron": "", "offset": 1}]:
+            self.assertRaisesRegex(ValueError, "either", self.client.run_once, "/a", self.fail, **options)
+
+    def test_an_early_call_waits_for_its_occurrence_without_a_lease_but_for_no_later_one(self):
+        self.script(START, answer("early", 300, wait_ms=300), answer("early", 900, wait_ms=1))
+        began = time.monotonic()
+        self.assertFalse(self.client.run_once("/a", self.fail, cron="@daily", wait=0))
+        self.assertGreater(time.monotonic() - began, 0.3)
+        self.assertEqual([it.method for it in self.seen], ["POST", "POST", "DELETE"] * 2)
+
+    def test_a_run_that_is_granted_before_its_period_waits_for_it(self):
+        self.script(START, answer("started", 300))
+        began = time.monotonic()
+        self.client.run_once("/a", lambda _: self.assertGreater(time.monotonic() - began, 0.3), period="1h", ttl=TTL)
+        self.assertEqual(self.results(), [True])
+
+    def test_only_a_calendar_waits_for_an_absent_cluster_unasked(self):
+        self.script("POST /v1/leases", *[lambda _: suspend(31) or BROKEN] * 4)
+        self.script(START, answer("skipped", wait_ms=1))
+        self.assertRaises(concord.Unavailable, self.client.run_once, "/a", self.fail, period="1h")
+        self.assertFalse(self.client.run_once("/a", self.fail, cron="@daily"))
+
+    def test_a_cancelled_run_has_failed_even_if_it_returns(self):
+        async def job(_):
+            asyncio.current_task().cancel()
+            with contextlib.suppress(asyncio.CancelledError):
+                await asyncio.sleep(PATIENCE)
+
+        self.script(START, answer("started"), problem(403, "forbidden"))
+        with self.assertRaises(asyncio.CancelledError):
+            asyncio.run(self.tasks.run_each("/a", job, cron="@daily"))
+        self.assertEqual(self.results(), [False])
+
+    def test_the_loop_outlives_failures_and_tries_each_occurrence_once(self):
+        def job(run):
+            if run.occurrence == "at -3":
+                raise KeyError
+            if run.occurrence == "at -2":
+                suspend(TTL)
+
+        skipped, conflict = answer("skipped", wait_ms=1, conflict=True), problem(409, "conflict")
+        runs = [answer("started", start) for start in (-3, -2, -1)]
+        self.script(START, runs[0], skipped, conflict, *runs[1:], problem(403, "forbidden"))
+        with mock.patch("concord._limits.CALENDAR_ERROR_PAUSE", 0), self.assertLogs("concord") as logs:
+            self.assertRaises(concord.AccessDenied, self.client.run_each, "/a", job, cron="@daily")
+        self.assertEqual([it.body.get("after_ms") for it in self.requests(START)], [None, -3, -3, -3, -2, -1])
+        self.assertEqual(self.results(), [False, True])
+        self.assertRegex("".join(logs.output), "(?s)KeyError.*two different schedules")
+
+    def test_a_member_without_calendars_is_named_as_the_cause(self):
+        self.script(START, problem(400, "invalid_request", detail="unknown member 'cron'"))
+        self.assertRaisesRegex(concord.Conflict, "upgrade", self.client.run_each, "/a", self.fail, cron="@daily")
+
+    def test_a_long_wait_ends_when_the_wall_clock_jumps(self):
+        def jump(_):
+            self.enterContext(mock.patch("time.time", side_effect=lambda: 10 * time.monotonic()))
+            return answer("skipped", wait_ms=86_400_000)
+
+        self.script(START, jump, problem(403, "forbidden"))
+        with self.assertRaises(concord.AccessDenied):
+            asyncio.run(asyncio.wait_for(self.tasks.run_each("/a", self.fail, cron="@daily"), PATIENCE))

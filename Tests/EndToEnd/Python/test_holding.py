@@ -2,12 +2,15 @@
 
 import asyncio
 import contextlib
+import gc
 import logging
 import os
 import signal
 import threading
 import time
+import weakref
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 from urllib.parse import parse_qs
 
 import concord
@@ -139,6 +142,24 @@ class Renewals(Holding):
             self.client.get("/a")
             self.renew(leases[0])
             self.assertEqual([(len(it.body["leases"]), it.port) for it in self.requests(RENEWAL)], [(20, port)] * 2)
+
+    def test_an_ended_lease_is_forgotten_at_once_and_the_next_is_renewed(self):
+        with self.client.lease(ttl=TTL) as lease:
+            kept = weakref.ref(lease._tenure)
+        del lease
+        until(lambda: gc.collect() >= 0 and not kept(), "the lease is freed", 5)
+        time.sleep(0.5)
+        with self.client.lock("/a", ttl=TTL) as lock:
+            self.renew(lock)
+
+    def test_the_name_service_for_users_is_not_asked_on_the_thread_that_renews(self):
+        with (
+            mock.patch("getpass.getuser", lambda: threading.current_thread().name),
+            concord.Client(self.endpoints) as it,
+            it.lease(),
+        ):
+            pass
+        self.assertEqual(parse_qs(self.seen[0].headers["Concord-Process"])["user"], ["MainThread"])
 
     def test_every_request_under_a_lease_names_its_cluster(self):
         with self.client.lock("/a b", ttl=TTL) as lock:

@@ -104,7 +104,7 @@ class Retries(Scripted):
 class Names(Scripted):
     def test_each_address_of_a_name_is_tried_and_kept_while_the_name_server_hangs(self):
         port = int(self.endpoints[0].split(":")[1])
-        # This address refuses connections, and comes first.
+        # This address refuses connections.
         self.enterContext(socket.socket()).bind(("127.0.0.2", port))
         found = [(socket.AF_INET, socket.SOCK_STREAM, 0, "", (host, 0)) for host in ("127.0.0.1", "127.0.0.2")]
         client = concord.Client(f"members.test:{port}")
@@ -116,6 +116,20 @@ class Names(Scripted):
         with mock.patch("socket.getaddrinfo", side_effect=lambda *_, **__: hang.wait() and found):
             self.assertIsNone(client.holder("/a"))
         self.assertEqual(self.seen[-1].headers["Host"], f"members.test:{port}")
+
+    def test_known_addresses_serve_when_no_thread_can_start_as_at_exit(self):
+        def start(thread):
+            if thread.name == "concord-lookup":
+                raise RuntimeError("can't create new thread at interpreter shutdown")
+            real_start(thread)
+
+        real_start = threading.Thread.start
+        client = concord.Client(self.endpoints[0].replace("127.0.0.1", "members.test"))
+        self.script("GET", then=Answer({"holder": None}, headers={"Connection": "close"}))
+        with mock.patch("socket.getaddrinfo", return_value=[(socket.AF_INET, 0, 0, "", ("127.0.0.1", 0))]):
+            client.holder("/a")
+            with mock.patch("threading.Thread.start", start):
+                self.assertIsNone(client.holder("/a"))
 
 
 class Framing(Scripted):

@@ -92,6 +92,13 @@ class Settings(Scripted):
         self.assertRaisesRegex(ValueError, "60", concord.Client, self.endpoints, timeout=61)
         self.assertEqual(self.seen, [])
 
+    def test_an_argument_that_cannot_be_encoded_does_not_look_like_an_outage(self):
+        client = concord.Client(self.endpoints, timeout=1)
+        self.assertRaisesRegex(TypeError, "JSON", client.increment, "/a", object())
+        self.assertRaises(ValueError, client.instances, "web", tag="\ud800")
+        self.assertRaises(ValueError, client.watch, "/\ud800")
+        self.assertRaisesRegex(TypeError, "JSON", client.register("web", "127.0.0.1", 1, tags=[b"a"]).__enter__)
+
     def test_both_clients_have_the_same_documented_methods(self):
         def methods(client):
             names = [name for name in dir(client) if not name.startswith("_")]

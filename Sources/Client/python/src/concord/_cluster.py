@@ -1,6 +1,7 @@
 """Requests to a cluster: which member is asked, what is tried again, and when a write's outcome is unknown."""
 
 import asyncio
+import functools
 import json
 import logging
 import math
@@ -50,6 +51,19 @@ class Request:
     """A renewal has a connection of its own, and only a member's refusal ends its attempts."""
     waits: bool = False
     """Whether the member holds the request until something happens."""
+
+    @functools.cached_property
+    def encoded(self) -> tuple[str, bytes]:
+        """The target, to which a last parameter is added, and the body."""
+        query = {
+            name: "" if it is True else it for name, it in self.query.items() if it is not None and it is not False
+        }
+        body = json.dumps(self.body).encode() if isinstance(self.body, dict) else self.body or b""
+        return f"{self.path}?{urlencode(query, quote_via=quote)}{'&' if query else ''}", body
+
+    def check(self) -> None:
+        """Raises the error of a wrong argument, which in an attempt would look like a member's failure."""
+        _ = self.encoded
 
 
 @dataclass(frozen=True)
@@ -106,6 +120,7 @@ class Cluster:
 
         After `patience` without an answer, the next member is asked as well, so a frozen one costs only that long.
         """
+        request.check()
         if request.waits or request.is_renewal:
             return await _Call(self, request, parse, timeout, patience).run()
         timeout = min(timeout, self.settings.timeout)
@@ -306,9 +321,7 @@ class _Call(Generic[T]):
 
 
 def _encode(request: Request, pool: Pool, timeout: float, token: str | None, writer: str) -> bytes:
-    given = {**request.query, "timeout": milliseconds(max(timeout, 0.001))}
-    query = {name: "" if it is True else it for name, it in given.items() if it is not None and it is not False}
-    body = json.dumps(request.body).encode() if isinstance(request.body, dict) else request.body or b""
+    target, body = request.encoded
     headers = {
         "Host": authority(pool.endpoint.host, pool.endpoint.port),
         "Content-Length": None if request.method == "GET" else str(len(body)),
@@ -317,7 +330,7 @@ def _encode(request: Request, pool: Pool, timeout: float, token: str | None, wri
         "Concord-Client": writer,
         **request.headers,
     }
-    lines = [f"{request.method} {pool.endpoint.prefix}{request.path}?{urlencode(query, quote_via=quote)} HTTP/1.1"]
+    lines = [f"{request.method} {pool.endpoint.prefix}{target}timeout={milliseconds(max(timeout, 0.001))} HTTP/1.1"]
     lines += [f"{name}: {value}" for name, value in headers.items() if value]
     return "\r\n".join([*lines, "", ""]).encode() + body
 

@@ -152,8 +152,12 @@ class Host:
             lookup = asyncio.Event()
             # The loop's own executor refuses work once the main thread has ended, while other threads may hold locks.
             arguments = (asyncio.get_running_loop(), lookup)
-            threading.Thread(target=self._look_up, args=arguments, name="concord-lookup", daemon=True).start()
             self._lookup = lookup
+            try:
+                threading.Thread(target=self._look_up, args=arguments, name="concord-lookup", daemon=True).start()
+            except RuntimeError as error:  # The process is exiting, or has too many threads.
+                self._failure = str(error)
+                self._end_lookup(lookup)
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(limits.LOOKUP_PATIENCE if self.addresses else None):
                 await lookup.wait()

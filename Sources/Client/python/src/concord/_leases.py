@@ -3,6 +3,7 @@
 import abc
 import asyncio
 import contextlib
+import functools
 import getpass
 import logging
 import math
@@ -213,10 +214,12 @@ class Keeper:
         self._timer: asyncio.TimerHandle | None = None
         # When the next renewal or cutoff is due.
         self._due = math.inf
+        # Looking the user up can block, so it happens here, on the program's thread.
+        self._headers = {"Concord-Process": _process()}
 
     async def grant(self, ttl: float, timeout: float = math.inf) -> KeptLease:
         body = {"ttl": milliseconds(ttl)}
-        request = Request("POST", "/v1/leases", body=body, headers={"Concord-Process": _process()}, is_write=True)
+        request = Request("POST", "/v1/leases", body=body, headers=self._headers, is_write=True)
         deadline = now() + min(timeout, self.cluster.settings.timeout)
         while True:
             lease = await self._grant_once(request, ttl, deadline)
@@ -226,6 +229,7 @@ class Keeper:
             # An answer that came after an outage leaves too little time for the first renewal.
             if now() < lease.sent + ttl / 2:
                 self._leases.add(lease)
+                lease.listeners.add(functools.partial(self._leases.discard, lease))
                 self._look_at(lease.sent + ttl / 3)
                 return lease
             lease.abandon()
@@ -261,8 +265,8 @@ class Keeper:
         self._timer = self.cluster.runtime.loop.call_later(min(self._due - now(), limits.KEEPER_TICK), self._wake)
 
     def _wake(self) -> None:
-        if now() >= self._due:
-            self._leases = {lease for lease in self._leases if not lease.failure()}
+        if now() >= self._due or not self._leases:
+            self._leases -= {lease for lease in self._leases if lease.failure()}
             for batch in self._due_batches():
                 for lease in batch:
                     lease.is_renewing = True

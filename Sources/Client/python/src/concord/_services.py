@@ -95,6 +95,7 @@ class Registrar(Tenure):
         self._service = service
         self._url = service_url(service, id)
         self._fields = fields
+        Request("PUT", self._url, body=fields).check()
         self._ttl = ttl
         self._drain_time = drain
         self._host = Host(fields["address"]) if probes else None

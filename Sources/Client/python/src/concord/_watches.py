@@ -148,6 +148,7 @@ class Feed(Generic[T]):
     """Reads a stream in the background. The program's thread takes the items, so an interrupted wait loses none."""
 
     def __init__(self, caller: Caller, source: _Source[T], *, skips: bool) -> None:
+        source.resume().check()
         self.core = caller.core
         self.cluster = caller.cluster
         self.items: deque[T] = deque(maxlen=1 if skips else None)

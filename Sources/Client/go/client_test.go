@@ -76,6 +76,8 @@ func TestWrongArgumentsAreRefusedBeforeAnythingIsSent(t *testing.T) {
 	expectError(t, second(c.Instances(ctx, "a/b", Filter{})), ErrInvalid)
 	expectError(t, second(c.RunOnce(ctx, "/a", Schedule{}, RunOptions{}, nil)), ErrInvalid)
 	expectError(t, c.Register(ctx, "web", Instance{Address: "a"}, RegisterOptions{}), ErrInvalid)
+	expectError(t, second(c.Put(ctx, "/a", make([]byte, bodyBytesMax+1))), ErrInvalid)
+	expectError(t, second(c.Transact(ctx, Txn{Then: []Op{OpPut("/a", make([]byte, txnBytesMax))}})), ErrInvalid)
 	// This is ten nanoseconds.
 	expectError(t, c.WithLease(ctx, 10, func(context.Context, *Lease) error { return nil }), ErrInvalid)
 	s.expectNone("")

@@ -48,7 +48,8 @@ var kinds = map[string]error{
 	"unauthenticated": ErrAccessDenied, "forbidden": ErrAccessDenied,
 	"compacted":        ErrCompacted,
 	"invalid_argument": ErrInvalid, "invalid_request": ErrInvalid, "invalid_path": ErrInvalid, "too_large": ErrInvalid,
-	"closed": ErrClosed,
+	"http_413": ErrInvalid,
+	"closed":   ErrClosed,
 }
 
 // Error is the type of every error that this package makes. An error of a callback is returned as it is. If a context

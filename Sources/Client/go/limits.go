@@ -25,6 +25,9 @@ const (
 	callsMax = 128
 	// The cluster forgets a writer after ten idle minutes.
 	writerIdleMax = 5 * time.Minute
+	// Members hang up on a larger body, which would look like an outage with an unknown outcome.
+	bodyBytesMax = 1_114_112
+	txnBytesMax  = 4 << 20
 	// A page holds 4 MiB, and JSON expands a byte to at most six.
 	replyBytesMax = 64 << 20
 	membersMax    = 64

@@ -70,6 +70,13 @@ func (c *Client) exchange(ctx context.Context, m *member, r request, patience ti
 
 // open returns a successful response, whose body is still to be read. It follows no redirects.
 func (c *Client) open(ctx context.Context, m *member, r request) (*http.Response, *Error) {
+	limit := bodyBytesMax
+	if r.route == "/v1/txn" {
+		limit = txnBytesMax
+	}
+	if len(r.body) > limit {
+		return nil, &Error{Code: "too_large", Detail: fmt.Sprintf("the request has %d bytes, and the limit is %d", len(r.body), limit)}
+	}
 	token := c.token.current(false)
 	response, err := send(ctx, m, r, token)
 	if err != nil && err.Status == http.StatusUnauthorized {

@@ -80,12 +80,16 @@ package enum SuitePlan {
 
     package static func libraryRuns(of suite: String, seed: UInt64) -> [Run] {
         var random = RunRandom(seed: seed)
-        return library.flatMap { workload, faults in
-            (suite == "full" ? faults + libraryMembers : [faults[0]]).map { names in
-                let nemeses = names.split(separator: " ").map(String.init)
-                return Run(workload: workload, nemeses: nemeses, seed: UInt64(random.below(1_000_000_000)))
+        let rows = library.map { ($0.key, suite == "full" ? $0.value + libraryMembers : [$0.value[0]]) }
+        var runs: [Run] = []
+        // The workloads take turns, since several runs of locks at once would starve each other.
+        for turn in 0..<(rows.map(\.1.count).max() ?? 0) {
+            for (workload, faults) in rows where turn < faults.count {
+                let nemeses = faults[turn].split(separator: " ").map(String.init)
+                runs.append(Run(workload: workload, nemeses: nemeses, seed: UInt64(random.below(1_000_000_000))))
             }
         }
+        return runs
     }
 
     package static func runs(of suite: String, seed: UInt64) -> [Run] {

@@ -52,7 +52,13 @@ class Time(Holding):
     def test_a_grant_that_took_most_of_the_ttl_is_replaced(self):
         self.script(GRANT, lambda _: suspend(11) or None)
         with self.client.lease(ttl=20) as lease:
-            self.assertNotIn(lease.id, self.arrived(REVOCATION)[0].path)
+            self.assertEqual(int(lease.id, 16), list(self.grants.values())[1])
+
+    def test_a_slow_cluster_is_not_flooded_even_if_the_ttl_is_short(self):
+        self.script(GRANT, then=SILENT)
+        with concord.Client(self.endpoints, timeout=3) as client:
+            self.assertRaises(concord.Unavailable, client.lock("/a", ttl=1).__enter__)
+        self.assertLessEqual(len(self.seen), 3)
 
     def test_after_a_suspension_the_first_check_and_the_first_call_fail(self):
         for step in [lambda lock: lock.check(), lambda _: self.client.put("/a", "1"), lambda _: self.client.get("/a")]:

@@ -124,7 +124,9 @@ class Cluster:
         if request.waits or request.is_renewal:
             return await _Call(self, request, parse, timeout, patience).run()
         timeout = min(timeout, self.settings.timeout)
-        call = _Call(self, request, parse, timeout, min(patience, limits.PATIENCE_MAX, timeout / 3))
+        call = _Call(
+            self, request, parse, timeout, min(max(patience, limits.PATIENCE_MIN), limits.PATIENCE_MAX, timeout / 3)
+        )
         try:
             async with asyncio.timeout(timeout):
                 await self._calls.acquire()
@@ -262,7 +264,7 @@ class _Call(Generic[T]):
                         backoff.pause(attempts.pop(oldest), as_retry(TimeoutError(), self._cluster.member(turn)[0]))
                     attempts[asyncio.create_task(self._attempt(turn))] = turn
                     turn += 1
-                    due = time + self._patience
+                    due = time + self._patience_with(len(attempts))
                 rest = min(due, self._deadline) - time
                 if not attempts:
                     await asyncio.sleep(rest)
@@ -283,6 +285,12 @@ class _Call(Generic[T]):
         asked = ", ".join(str(pool.endpoint) for pool in self._cluster.pools)
         last = self._failure or ConcordError("timeout", f"no answer in time from {asked}")
         raise Unavailable(last.code, last.detail, status=last.status)
+
+    def _patience_with(self, unanswered: int) -> float:
+        """Several silent members suggest a slow cluster, which more attempts would slow down further."""
+        if self._request.is_renewal or self._request.waits:
+            return self._patience
+        return min(self._patience * (1 << (unanswered - 1)), limits.PATIENCE_MAX)
 
     async def _attempt(self, turn: int) -> tuple[T] | Retry | ConcordError:
         cluster, request, writer = self._cluster, self._request, self._writer

@@ -174,7 +174,8 @@ class KeptLease(Tenure):
     async def _delete(self) -> ConcordError | None:
         request = Request("DELETE", f"/v1/leases/{self.id}", cluster=self.cluster_id, is_write=True, is_release=True)
         try:
-            await self.cluster.send(request, lambda _: None, patience=self.patience)
+            timeout = max(self.ttl, limits.RELEASE_WAIT)
+            await self.cluster.send(request, lambda _: None, timeout=timeout, patience=self.patience)
         except ConcordError as error:
             return error
         return None
@@ -232,7 +233,7 @@ class Keeper:
                 lease.listeners.add(functools.partial(self._leases.discard, lease))
                 self._look_at(lease.sent + ttl / 3)
                 return lease
-            lease.abandon()
+            # This one owns nothing and soon expires. Revoking it would only add to the work of a slow cluster.
             if now() >= deadline:
                 raise Unavailable("timeout", "the cluster took more than half of the TTL to grant a lease")
 

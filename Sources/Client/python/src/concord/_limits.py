@@ -6,7 +6,8 @@ CALL_MAX = 60.0
 WRITER_IDLE_MAX = 300.0
 # The calls that are under way at once; further ones wait. A process often has only 1,024 file descriptors.
 CALLS_MAX = 64
-# After this long without an answer, the next member is asked too.
+# After a silence between these bounds, the next member is asked too. Only renewals ask sooner.
+PATIENCE_MIN = 0.5
 PATIENCE_MAX = 3.0
 # The unanswered attempts of one call. A further one replaces the oldest.
 ATTEMPTS_MAX = 8

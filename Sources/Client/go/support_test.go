@@ -72,7 +72,7 @@ func newStage(t *testing.T) *stage {
 				w.WriteHeader(http.StatusBadRequest)
 			}
 		}))
-		t.Cleanup(server.Close)
+		// The server stays until the process ends, or a late revocation could reach another test that has its port.
 		endpoints = append(endpoints, server.URL)
 	}
 	var err error

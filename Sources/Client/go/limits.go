@@ -59,6 +59,12 @@ const (
 	lockWaitedMin = time.Second
 	// The cluster lets clocks differ by at least a minute, so the time in a request may grow this stale.
 	runStartTimeout = 30 * time.Second
+	// A job on a calendar is rare and often long, so a short outage must neither stop nor skip it.
+	cronTTLDefault = 2 * time.Minute
+	cronOutageWait = 10 * time.Minute
+	// RunEach asks at least this often, in case its schedule was changed or forgotten, and this soon after a failure.
+	scheduleSleepMax = 10 * time.Minute
+	schedulePause    = 5 * time.Second
 )
 
 // Streams and services.

@@ -2,13 +2,15 @@ package concord
 
 import (
 	"context"
-	"net/http"
+	"errors"
 	"time"
 )
 
-// A Schedule divides time into periods, by the leader's clock.
+// A Schedule says when a job is due, by the leader's clock.
 type Schedule struct {
-	period string
+	isCron             bool
+	period, cron, zone string
+	late               time.Duration
 	// shortest is the least length of a period.
 	shortest, offset time.Duration
 }
@@ -21,25 +23,56 @@ func Every(period time.Duration) Schedule {
 // Monthly has the calendar months in UTC as its periods.
 func Monthly() Schedule { return Schedule{period: "month", shortest: 28 * 24 * time.Hour} }
 
-// Offset returns a schedule whose periods begin that much later, or earlier if the offset is negative.
+// Cron has the times of an expression such as "0 7 * * 1-5", in a zone such as "Europe/London". An empty zone is UTC.
+// Each time begins a period. The members must have release 0.5.0 or later.
+func Cron(expression, zone string) Schedule {
+	return Schedule{isCron: true, cron: expression, zone: zone}
+}
+
+// Late returns a Cron schedule whose runs may start up to this long after their time. The default is an hour.
+func (s Schedule) Late(late time.Duration) Schedule {
+	s.late = late
+	return s
+}
+
+// Offset returns a schedule whose periods begin that much later, or earlier if the offset is negative. It is not for Cron.
 func (s Schedule) Offset(offset time.Duration) Schedule {
 	s.offset = offset
 	return s
 }
 
-func (s Schedule) document() object {
-	return object{"period": s.period, "offset": milliseconds(s.offset)}
+func (s Schedule) check() *Error {
+	if !s.isCron && (s.period == "" || s.late != 0) || s.isCron && s.offset != 0 {
+		return invalid("a schedule is Every or Monthly, with Offset if need be, or else Cron, with Late if need be")
+	}
+	return nil
 }
 
-// RunOptions are the settings of RunOnce.
+func (s Schedule) document() object {
+	if !s.isCron {
+		return object{"period": s.period, "offset": milliseconds(s.offset)}
+	}
+	document := object{"cron": s.cron}
+	if s.zone != "" {
+		document["zone"] = s.zone
+	}
+	if s.late != 0 {
+		document["late"] = milliseconds(s.late)
+	}
+	return document
+}
+
+// RunOptions are the settings of RunOnce and RunEach.
 type RunOptions struct {
-	// TTL is that of the lock, as in LockOptions.
+	// TTL is that of the lock, as in LockOptions. With Cron, the default is two minutes.
 	TTL time.Duration
 	// Retry also runs the job if the period has had runs, but none has succeeded. Work may then repeat.
 	Retry bool
 	// Wait limits the wait for the lock, which ends with the period at the latest. It is also how long to wait for a
-	// cluster that is unavailable, instead of Config.Timeout.
+	// cluster that is unavailable, instead of Config.Timeout or, with Cron, ten minutes.
 	Wait time.Duration
+	// For names a past time, such as "2027-03-04T07:00", whose run is to be made up for.
+	For string
 }
 
 // A Run is one start of a scheduled job.
@@ -47,142 +80,73 @@ type Run struct {
 	*Lock
 	// PeriodStart can serve as the key that makes the job idempotent.
 	PeriodStart, PeriodEnd time.Time
+	// Occurrence is PeriodStart as a time of a Cron schedule's zone, such as "2027-03-04T07:00", and otherwise empty.
+	Occurrence string
 }
 
 // RunOnce runs job under the lock at path, unless the current period has had its run or the lock is not free in time.
-// It returns whether it has called job. The cluster records a success if job returns nil, and otherwise a failure.
+// It returns whether it has called job. A call that comes slightly early waits for its period. The cluster records a
+// success if job returns nil while its context lasts, and otherwise a failure.
 //
 // The rules of WithLock apply, and a result that cannot be recorded counts as ErrLeaseLost. After ErrOutcomeUnknown,
 // the period may be used up although job was not called.
 func (c *Client) RunOnce(
 	ctx context.Context, path string, schedule Schedule, options RunOptions, job func(context.Context, *Run) error,
 ) (bool, error) {
-	route, deadline, err := c.prepareClaim(ctx, "/v1/schedules", path, options.Wait)
-	if err != nil {
-		return false, err
-	}
-	if schedule == (Schedule{}) {
-		return false, invalid("the schedule is empty")
-	}
-	s := &starter{client: c, path: path, route: route, schedule: schedule, options: options, deadline: deadline}
 	for {
-		lease, err := c.grant(ctx, options.TTL, s.outageDeadline())
-		if err != nil {
-			return false, err
+		s := &starter{client: c, path: path, schedule: schedule, options: options}
+		err := s.run(ctx, job)
+		if err != nil || s.answer.Outcome != "early" {
+			return s.wasCalled, err
 		}
-		run, err := s.start(ctx, lease)
-		if run != nil {
-			return s.work(ctx, run, job)
-		}
-		lease.giveUp()
-		if err == nil {
-			return false, nil
-		}
-		// After a start, another lease would be skipped, and the caller would believe that somebody else does the work.
-		if s.mayHaveStarted || !err.Is(ErrLeaseLost) || c.now() >= s.deadline {
-			return false, err.withOutcome(s.mayHaveStarted)
-		}
+		c.sleepUntilDue(ctx, s.answer.wait())
 	}
 }
 
-type starter struct {
-	client      *Client
-	path, route string
-	schedule    Schedule
-	options     RunOptions
-	// deadline is the end of the caller's wait or, if that is sooner, of the period in which the wait began.
-	deadline       instant
-	mayHaveStarted bool
-}
-
-type startDocument struct {
-	Outcome     string
-	Token       int64
-	Time        int64 `json:"time_ms"`
-	PeriodStart int64 `json:"period_start_ms"`
-	PeriodEnd   int64 `json:"period_end_ms"`
-}
-
-func (s *starter) outageDeadline() instant {
-	if s.deadline == never {
-		return 0
+// RunEach is RunOnce for every time of a Cron schedule. A failed run, a lost lock or an outage is logged, and does not
+// end it. It returns when the context ends, or the cluster refuses the schedule.
+func (c *Client) RunEach(
+	ctx context.Context, path string, schedule Schedule, options RunOptions, job func(context.Context, *Run) error,
+) error {
+	if !schedule.isCron || options.For != "" {
+		return invalid("RunEach needs a Cron schedule, and does not take For")
 	}
-	return s.deadline
-}
-
-// start returns no run and no error if the run is not this caller's. One request takes the lock and records the run.
-// If the lock is held, the lease waits for it, and asks again as its holder.
-func (s *starter) start(ctx context.Context, lease *Lease) (*Run, *Error) {
-	answer, err := s.ask(ctx, lease)
-	if err == nil && answer.Outcome == "blocked" {
-		// A start shortly before a period counts for it, so its own callers take over from then on.
-		early := shorter(s.schedule.shortest/10, time.Minute)
-		left := time.Duration(answer.PeriodEnd-answer.Time)*time.Millisecond - early
-		s.deadline = shorter(s.deadline, s.client.now()+left)
-		if s.client.now() >= s.deadline {
-			return nil, nil
+	var after int64
+	for wasAnswered := false; ; {
+		s := &starter{client: c, path: path, schedule: schedule, options: options, after: after}
+		err := s.run(ctx, job)
+		if stop := c.interruption(ctx); stop != nil {
+			return stop
 		}
-		route, _ := routeBelow("/v1/locks", s.path)
-		if _, err = lease.claim(ctx, route, LockOptions{}, s.deadline); err == nil {
-			answer, err = s.ask(ctx, lease)
-		} else if err.Is(ErrLockTimeout) {
-			return nil, nil
+		wasAnswered = wasAnswered || s.answer.Outcome != ""
+		pause := backoffMin
+		switch {
+		case s.answer.Outcome == "started":
+			after = s.answer.PeriodStart
+			if err != nil {
+				c.log.add(Logger.Error, "a run has failed", "lock", path, "occurrence", s.answer.Occurrence, "error", err)
+			}
+		case errors.Is(err, ErrInvalid) || errors.Is(err, ErrAccessDenied) || errors.Is(err, ErrConflict) && !wasAnswered:
+			return err
+		case err != nil:
+			c.log.add(Logger.Warn, "a schedule cannot be followed; still trying", "lock", path, "error", err)
+			pause = schedulePause
+		case s.answer.Outcome == "blocked":
+			pause = backoffMax
+		default:
+			pause = s.answer.wait()
 		}
-	}
-	if err != nil || answer.Outcome != "started" {
-		return nil, err
-	}
-	lock := &Lock{lease, s.path, answer.Token}
-	return &Run{lock, time.UnixMilli(answer.PeriodStart).UTC(), time.UnixMilli(answer.PeriodEnd).UTC()}, nil
-}
-
-// ask pursues an unknown outcome for as long as the lease lives, because a repeated start gets the same answer.
-func (s *starter) ask(ctx context.Context, lease *Lease) (startDocument, *Error) {
-	ctx = context.WithValue(ctx, scopeKey{}, &scope{outer: scopeOf(ctx), lease: lease})
-	for {
-		body := s.schedule.document()
-		body["lease"] = lease.id
-		body["retry"] = s.options.Retry
-		body["time_ms"] = time.Now().UnixMilli()
-		var answer startDocument
-		_, err := s.client.call(ctx, request{
-			method: http.MethodPost, route: s.route, body: encode(body), isWrite: true, timeout: runStartTimeout,
-		}, &answer)
-		s.mayHaveStarted = err != nil && (s.mayHaveStarted || err.OutcomeUnknown)
-		if err == nil || !err.isTransient || !s.mayHaveStarted && s.client.now() >= s.outageDeadline() {
-			return answer, err
-		}
+		c.sleepUntilDue(ctx, pause)
 	}
 }
 
-func (s *starter) work(ctx context.Context, run *Run, job func(context.Context, *Run) error) (bool, error) {
-	fence := run.Fence()
-	wasCalled := false
-	_, err := run.run(ctx, &fence, func(ctx context.Context) error {
-		wasCalled = true
-		succeeded := false
-		defer func() { s.record(run, succeeded) }()
-		err := job(ctx, run)
-		succeeded = err == nil
-		return err
-	})
-	if lost, ok := err.(*Error); ok && !wasCalled {
-		return false, lost.withOutcome(true)
-	}
-	return wasCalled, err
-}
-
-// record tries for as long as the lease lasts, even if the caller's context has ended.
-func (s *starter) record(run *Run, succeeded bool) {
-	ctx := context.WithValue(context.Background(), scopeKey{}, &scope{lease: run.Lease})
-	body := encode(object{"lease": run.id, "token": run.Token, "succeeded": succeeded})
-	for {
-		_, err := s.client.call(ctx, request{method: http.MethodPatch, route: s.route, body: body, isWrite: true}, nil)
-		if err != nil && !err.isTransient {
-			run.lose("the result could not be recorded: " + err.Detail)
-		}
-		if err == nil || !err.isTransient {
-			return
-		}
+// sleepUntilDue also ends if a suspension or a jump of the wall clock has brought the time.
+func (c *Client) sleepUntilDue(ctx context.Context, wait time.Duration) {
+	ctx, cancel := c.untilClosed(ctx)
+	defer cancel()
+	wait = longer(time.Millisecond, shorter(wait, scheduleSleepMax))
+	end, wallEnd := c.now()+wait, time.Now().Round(0).Add(wait)
+	for ; wait > 0 && ctx.Err() == nil; wait = shorter(end-c.now(), time.Until(wallEnd)) {
+		sleep(ctx, shorter(wait, time.Second))
 	}
 }

@@ -58,3 +58,69 @@ func TestAResultThatCannotBeRecordedIsALoss(t *testing.T) {
 	s.expect("PATCH").refuse(409, "stale_token")
 	expectError(t, receive(t, result, "the result"), ErrLeaseLost)
 }
+
+func TestAnEarlyStartWaitsUnderTheLockForItsPeriod(t *testing.T) {
+	s := newStage(t)
+	called := make(chan struct{})
+	s.runOnce(Every(time.Hour), func(context.Context, *Run) error {
+		close(called)
+		return nil
+	})
+	s.expect(starts).reply(201, `{"outcome":"started","token":7,"time_ms":1000,"period_start_ms":61000}`)
+	s.expectNone("PATCH")
+	for s.client.now() < time.Minute {
+		s.clock.Add(int64(3 * time.Second))
+		s.expect(renewals).renew(7)
+		until(t, "the lease is renewed", func() bool {
+			s.client.keeper.mu.Lock()
+			defer s.client.keeper.mu.Unlock()
+			return s.client.keeper.latest == nil
+		})
+	}
+	receive(t, called, "the job")
+}
+
+func TestAnInterruptedJobHasFailed(t *testing.T) {
+	s := newStage(t)
+	result := s.runOnce(Every(time.Hour), func(context.Context, *Run) error {
+		s.stop()
+		return nil
+	})
+	s.expect(starts).reply(201, started)
+	expectEqual(t, strings.Contains(s.expect("PATCH").reply(200, "{}").body, `"succeeded":false`), true)
+	s.expect("GET /v1/locks/a").reply(200, heldBy(leaseID, 7))
+	s.expect("DELETE").reply(200, "{}")
+	expectError(t, receive(t, result, "the result"), context.Canceled)
+}
+
+func TestAnEarlyCallOfACalendarAsksAgainWithoutALease(t *testing.T) {
+	s := newStage(t)
+	result := s.runOnce(Cron("0 7 * * *", ""), doNothing)
+	s.expect(starts).reply(200, `{"outcome":"early","wait_ms":40000,"conflict":true}`)
+	s.expect("DELETE").reply(200, "{}")
+	s.expectNone("POST /v1/leases?")
+	s.at(40)
+	expectEqual(t, s.expect("POST /v1/leases?").grant(leaseID).body, `{"ttl":"120000ms"}`)
+	s.expect(starts).reply(200, `{"outcome":"skipped","wait_ms":1}`)
+	s.expect("DELETE").reply(200, "{}")
+	expectError(t, receive(t, result, "the result"), errSkipped)
+	until(t, "the conflict is logged", func() bool { return s.log.add("") == "warn " })
+}
+
+func TestRunEachOutlastsAFailedJobButNotARefusal(t *testing.T) {
+	s := newStage(t)
+	result := start(func() error {
+		return s.client.RunEach(s.ctx, "/a", Cron("0 7 * * *", ""), RunOptions{Retry: true}, func(context.Context, *Run) error {
+			return ErrAccessDenied
+		})
+	})
+	s.expect("POST /v1/leases?").grant(leaseID)
+	s.expect(starts).reply(201, `{"outcome":"started","token":7,"time_ms":9000,"period_start_ms":8000}`)
+	s.expect("PATCH").reply(200, "{}")
+	s.expect("GET /v1/locks/a").reply(200, heldBy(leaseID, 7))
+	s.expect("DELETE").reply(200, "{}")
+	s.expect("POST /v1/leases?").grant(leaseID)
+	expectEqual(t, strings.Contains(s.expect(starts).refuse(403, "forbidden").body, `"after_ms":8000`), true)
+	s.expect("DELETE").reply(200, "{}")
+	expectError(t, receive(t, result, "the result"), ErrAccessDenied)
+}

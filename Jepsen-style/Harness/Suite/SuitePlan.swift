@@ -64,7 +64,34 @@ package enum SuitePlan {
     ]
     private static let scheduleFaults = ["kill-one", "leader-alone", "clock-jump", "run-kill", "run-freeze"]
 
+    /// The runs of a library: the quick suite has the first of each workload, and the full suite all.
+    private static let library: KeyValuePairs = [
+        "library-lock": ["library-cut release", "library-pause evict", "library-kill revoke", "lost-answers"],
+        "library-election": [
+            "library-pause kill-one", "library-cut", "release revoke evict", "library-kill lost-answers",
+        ],
+        "library-register": ["lost-answers library-kill pause", "lost-answers", "library-cut library-pause"],
+        "library-watch": ["lost-answers partition", "library-cut", "library-kill library-pause"],
+        "library-service": ["library-cut", "library-pause", "library-kill lost-answers"],
+    ]
+    /// In the full suite, each workload of a library also meets each of these.
+    private static let libraryMembers = ["kill", "pause", "partition"]
+
     private static let pairsCount = 40
+
+    package static func libraryRuns(of suite: String, seed: UInt64) -> [Run] {
+        var random = RunRandom(seed: seed)
+        let rows = library.map { ($0.key, suite == "full" ? $0.value + libraryMembers : [$0.value[0]]) }
+        var runs: [Run] = []
+        // The workloads take turns, since several runs of locks at once would starve each other.
+        for turn in 0..<(rows.map(\.1.count).max() ?? 0) {
+            for (workload, faults) in rows where turn < faults.count {
+                let nemeses = faults[turn].split(separator: " ").map(String.init)
+                runs.append(Run(workload: workload, nemeses: nemeses, seed: UInt64(random.below(1_000_000_000))))
+            }
+        }
+        return runs
+    }
 
     package static func runs(of suite: String, seed: UInt64) -> [Run] {
         var random = RunRandom(seed: seed)
@@ -83,7 +110,10 @@ package enum SuitePlan {
         for (workload, faults) in singles {
             for fault in faults.split(separator: " ") { add(workload, [String(fault)]) }
         }
-        let workloads = Workloads.names.filter { !Workloads.runsTool($0) && $0 != "grpc" }.shuffled(using: &random)
+        let workloads = Workloads.names.filter {
+            !Workloads.runsTool($0) && !Workloads.drivesLibrary($0) && $0 != "grpc"
+        }
+        .shuffled(using: &random)
         let faults = NemesisKind.all.prefix { $0.name != "slow-syncs" }
             .filter { !$0.isForJobs && $0.name != "upgrade" }.map(\.name)
         var pairs: Set<[String]> = []

@@ -23,6 +23,12 @@ import Testing
         #expect(problem.code == .invalidRequest && problem.detail.contains(words), "\(problem.detail)")
     }
 
+    @Test func `a member without a zone database sends the caller to another`() throws {
+        let answer = api.answer("POST /v1/schedules/a", body: body(#""cron":"@daily","zone":"Europe/London""#))
+        let problem = try #require(answer?.problem)
+        #expect(problem.code == .recovering && problem.detail.contains("install tzdata"), "\(problem.detail)")
+    }
+
     @Test(arguments: [0, 1_700_000_000_000, 1_700_000_040_000] as [Int64])
     func `the densest calendar fits into a command, for every leader within the tolerance`(time: Int64) throws {
         let operation = api.ask("POST /v1/schedules/a", body: body(#""cron":"* * * * *","time_ms":\#(time)"#))?

@@ -81,6 +81,37 @@ import Testing
         }
     }
 
+    @Test func `a job counts as failed through its retries, until one succeeds`() async throws {
+        try await VirtualCluster.run(seed: 1) { cluster in
+            cluster.setDate(Self.midnight)
+            for attempt in 0..<3 {
+                _ = try? await cluster.client.withLock("/job", on: RunCalendar(cron: "@daily"), retries: true) { _ in
+                    try await cluster.wait(.seconds(1))
+                    var alerts = ScheduleAlerts(of: "/job")
+                    #expect(alerts.firing(in: cluster) == (attempt == 0 ? [] : ["Failed"]))
+                    if attempt < 2 { throw Failure() }
+                }
+            }
+            try await cluster.wait(.seconds(1))
+            var alerts = ScheduleAlerts(of: "/job")
+            #expect(alerts.firing(in: cluster) == [])
+            #expect(try await cluster.client.runs(of: "/job").map(\.result) == [.succeeded, .failed, .failed])
+        }
+    }
+
+    @Test func `another spelling of an expression is the same schedule`() async throws {
+        try await VirtualCluster.run(seed: 1) { cluster in
+            cluster.setDate(Self.midnight)
+            for (number, cron) in ["@daily", "0 0 * * *", "@daily", "00 0 * * *"].enumerated() {
+                try await cluster.client.withLock("/job", on: RunCalendar(cron: cron)) { _ in }
+                if number == 0 { cluster.setDate(Self.midnight + 2.5 * 86_400) }
+                try await cluster.wait(.seconds(1))
+            }
+            let status = try #require(try await cluster.client.schedule(of: "/job"))
+            #expect(status.missed == 2 && status.conflict == nil)
+        }
+    }
+
     private func live(_ fate: Fate, due: Date, in cluster: VirtualCluster) async throws {
         func call(for time: String? = nil, retries: Bool = false, ending: Fate = .succeeds) async throws -> String {
             let machine = try cluster.process("machine")

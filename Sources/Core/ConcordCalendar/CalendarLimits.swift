@@ -24,7 +24,13 @@ package enum CalendarLimits {
 package struct CalendarError: Error, Equatable, CustomStringConvertible {
     package let message: String
 
-    init(_ message: String) { self.message = message }
+    /// Whether this machine's database is at fault, so that another machine may do better.
+    package let isLocal: Bool
+
+    init(_ message: String, isLocal: Bool = false) {
+        self.message = message
+        self.isLocal = isLocal
+    }
 
     package var description: String { message }
 }

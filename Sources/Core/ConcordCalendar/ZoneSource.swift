@@ -18,7 +18,8 @@ extension ZoneRules {
         if namesOfUTC.contains(wanted) { return .utc }
         guard let root = source.names(in: ""), !root.isEmpty else {
             throw CalendarError(
-                "the time zone \(name.quotedInMessage) needs a time-zone database; install tzdata or set TZDIR")
+                "the time zone \(name.quotedInMessage) needs a time-zone database; install tzdata or set TZDIR",
+                isLocal: true)
         }
         // The path is made only of names that the database lists, so it cannot lead out of it.
         var path: [String] = []
@@ -32,9 +33,13 @@ extension ZoneRules {
         let file = path.joined(separator: "/")
         guard let bytes = source.bytes(of: file, limit: CalendarLimits.zoneFileBytesMax + 1) else {
             guard source.names(in: file) == nil else { throw unknown(name, root: root, source) }
-            throw CalendarError("the file of the time zone \(file.quotedInMessage) cannot be read")
+            throw CalendarError("the file of the time zone \(file.quotedInMessage) cannot be read", isLocal: true)
         }
-        return try ZoneRules(name: file, tzif: bytes)
+        do {
+            return try ZoneRules(name: file, tzif: bytes)
+        } catch {
+            throw CalendarError(error.message, isLocal: true)
+        }
     }
 
     /// Checks what can be checked without a database.

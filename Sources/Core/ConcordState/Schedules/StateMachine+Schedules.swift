@@ -22,9 +22,9 @@ extension StateMachine {
         tree.nodes.record(ConsulSpace.schedule.stored(lock.bytes))?.schedule().map(notingLoss)
     }
 
-    /// Returns the schedules at and below a path, each with its runs only as far as `latestRun`.
+    /// Returns the schedules at and below a path, each with its runs only as far as the latest that has ended.
     package func schedules(below path: Key) -> [ScheduleRecord] {
-        tree.nodes.compactMap(startingWith: ConsulSpace.schedule.stored(path.bytes)) { $0.schedule(runsMax: 1) }
+        tree.nodes.compactMap(startingWith: ConsulSpace.schedule.stored(path.bytes)) { $0.schedule(runsMax: 2) }
             .filter { $0.lock == path || $0.lock.isBelow(path) }.map(notingLoss)
     }
 

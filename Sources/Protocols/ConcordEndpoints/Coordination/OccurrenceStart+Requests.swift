@@ -26,6 +26,8 @@ extension OccurrenceStart {
                 of: JobCalendar(cron: document.cron ?? "", zone: document.zone ?? "UTC"))
             if let text = document.named { occurrence = try schedule.occurrence(named: text) }
         } catch {
+            // Clients take this code as the advice to ask another member.
+            guard !error.isLocal else { throw Problem(.recovering, "at \(localMember.status.name), \(error.message)") }
             throw Problem(.invalidRequest, error.message)
         }
         let calendar = JobCalendar(cron: schedule.expression.text, zone: schedule.zone.name, late: late)
@@ -62,14 +64,18 @@ extension OccurrenceStart {
 }
 
 extension HTTPFrontEnd {
-    /// Tells `apply` how many occurrences have passed since the job's latest run, which takes this member's state.
-    @inline(never) func addingBacklog(to body: ReplicaRequest.Body) -> ReplicaRequest.Body {
+    /// Adds what takes this member's state: how many occurrences have passed since the job's latest run, and the job's
+    /// own spelling of an equal expression, since `apply` compares only texts.
+    @inline(never) func completingRunStart(_ body: ReplicaRequest.Body) -> ReplicaRequest.Body {
         guard case .write(.lock(.schedule(.startOccurrence(var start))), let retry, let tokens) = body,
-            let calendar = start.timetable.calendar, let first = start.excerpt.occurrences.first,
+            var calendar = start.timetable.calendar, let first = start.excerpt.occurrences.first,
             let record = gateway.currentReplica()?.state.schedule(of: start.lock),
-            record.timetable.hasTimes(of: start.timetable),
-            let schedule = try? gateway.environment.zones.schedule(of: calendar)
+            let known = record.timetable.calendar, known.zone == calendar.zone,
+            let schedule = try? gateway.environment.zones.schedule(of: calendar),
+            (try? CronExpression(known.cron)) == schedule.expression
         else { return body }
+        calendar.cron = known.cron
+        start.timetable = .calendar(calendar)
         start.excerpt.backlog = schedule.backlog(of: record, through: first.time)
         return .write(.lock(.schedule(.startOccurrence(start))), retry, tokens: tokens)
     }

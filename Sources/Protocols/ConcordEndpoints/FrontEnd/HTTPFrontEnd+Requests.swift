@@ -139,7 +139,7 @@ extension HTTPFrontEnd {
         switch consume decision {
         case .respond(let reply): if !passProbe(request, on: connection) { respond(with: reply, on: connection) }
         case .submit(var body, let timeoutMilliseconds, let pending):
-            if pending.isRunStart { body = addingBacklog(to: body) }
+            if pending.isRunStart { body = completingRunStart(body) }
             submit(body, timeoutMilliseconds: timeoutMilliseconds, pending, on: connection)
         }
     }

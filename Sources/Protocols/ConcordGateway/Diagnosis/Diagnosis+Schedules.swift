@@ -10,10 +10,10 @@ extension Diagnosis {
             ScheduleOutlook($0, wallMilliseconds: wallMilliseconds, zones: zones)
         }
         report("schedule_failed", among: jobs) { job, path in
-            guard job.record.hasFailed else { return nil }
+            guard let run = job.failedRun else { return nil }
             return (
-                "The latest run of \(path) \(job.record.latestRun?.result == .lost ? "is lost" : "has failed").",
-                "'concord schedules show \(path)' names its machine. To repeat it, add --retry to the job's line."
+                "The latest run of \(path) \(run.result == .lost ? "is lost" : "has failed").",
+                "'concord schedules show \(path)' names its machine. A call with --retry repeats it."
             )
         }
         report("schedule_late", among: jobs) { job, path in

@@ -28,7 +28,9 @@ extension MetricsText {
             job.owed.map { Double(max(0, job.now - $0.lowerBound)) / 1000 }
         }
         add("concord_schedule_period_seconds", "The length of that period.") { $0.owed.map { Double($0.count) / 1000 } }
-        add("concord_schedule_failed", "Whether the latest run has failed or is lost.") { $0.record.hasFailed ? 1 : 0 }
+        add("concord_schedule_failed", "Whether the latest run that has ended has failed or is lost.") {
+            $0.failedRun == nil ? 0 : 1
+        }
         add("concord_schedule_conflicts", "How often the schedule was changed back to the one before.") {
             $0.record.ledger?.conflictsCount ?? 0
         }

@@ -31,6 +31,12 @@ package struct ScheduleOutlook {
         }
     }
 
+    /// The latest run that has ended, unless it has succeeded. Attempts that keep failing must not hide each other.
+    var failedRun: ScheduledRun? {
+        let ended = record.runs.first { $0.kind != .makeUp && $0.result != .running }
+        return ended?.result == .succeeded ? nil : ended
+    }
+
     var lateMilliseconds: Int64 { overdue.map { now - $0.time - (record.timetable.calendar?.grace ?? 0) } ?? 0 }
 
     package func nextOccurrences(_ count: Int) -> [Occurrence] {

@@ -270,7 +270,7 @@ let package = Package(
             [
                 "ConcordClient", "ConcordBackup", "ConcordAPI", "ConcordModel", "ConcordCommandLine", "CConcordProcess",
                 .target(name: "ConcordLinux", condition: socketsOnly),
-                "ConcordBytes",
+                "ConcordBytes", "ConcordCalendar",
                 .target(name: "ConcordZooKeeper", condition: socketsOnly),
                 .target(name: "ConcordProbe", condition: socketsOnly),
             ]),

@@ -262,4 +262,19 @@ import Testing
             #expect(try await job.call(calendar, at: "03-04 00:00:00").contains(word))
         }
     }
+
+    @Test(arguments: [RunCalendar(cron: "0 9 * * *"), RunCalendar(cron: "0 7 * * *", zone: "Atlantic/South_Georgia")])
+    func `a job that is moved later runs again that day, unless the new time is long past`(moved: RunCalendar)
+        async throws
+    {
+        for (time, runsCount) in [("09:30", 2), ("10:01", 1)] {
+            try await JobDriver.run { job in
+                try await job.call(RunCalendar(cron: "0 7 * * *"), at: "03-04 07:00:00")
+                try await job.call(moved, at: "03-04 \(time):00")
+                #expect(try await job.cluster.client.runs(of: "/job").count == runsCount)
+                #expect(try await job.standing(at: "03-04 12:00:00") == "ok 0")
+                #expect(try await job.call(moved, at: "03-05 09:00:00").hasPrefix("03-05T"))
+            }
+        }
+    }
 }

@@ -89,6 +89,77 @@ import Testing
         #expect(lines == ["ran", "143 1"])
     }
 
+    @Test func `with --repeat, a command that cannot be executed is refused before its time`() throws {
+        let lines = try run(
+            """
+            touch plain; mkdir folder
+            for command in ./absent absent ./plain ./folder; do
+                concord lock --cron "0 $hour * * *" --zone Asia/Kolkata --repeat /job -- "$command" 2>>errors; echo $?
+            done | paste -sd' '
+            grep -cE 'absent: No such file|(plain|folder): Permission denied' errors
+            """)
+        #expect(lines == ["127 127 126 126", "4"])
+    }
+
+    @Test(arguments: ["", "--repeat"])
+    func `a call says once why it waits for the cluster, and runs when that is back`(flag: String) throws {
+        scripts.cluster.kill(0)
+        let call = try scripts.start(
+            """
+            concord lock --cron @yearly --late 366d --timeout 1s \(flag) /job -- touch ran 2>errors &
+            until test -s errors; do sleep 0.1; done
+            sleep 3; touch told
+            until test -e ran; do sleep 0.1; done
+            kill $!; wait
+            grep -c waiting errors; grep -ci "waiting for the cluster: .*$CONCORD_ENDPOINTS.*refused" errors
+            """)
+        try eventually("several requests have failed") { scripts.hasFile("told") }
+        try scripts.cluster.start(0)
+        #expect(call.exitCode() == 0)
+        #expect(try call.output() == "1\n1\n")
+    }
+
+    @Test func `a call that fails on TLS names the cause while it waits`() throws {
+        let lines = try run(
+            """
+            concord lock -e "https${CONCORD_ENDPOINTS#http}" --timeout 1s --cron @daily /job -- true 2>errors &
+            until test -s errors; do sleep 0.1; done
+            kill $!; wait $!; echo $? $(grep -c 'waiting for the cluster: .*SSL routines' errors)
+            """)
+        #expect(lines == ["143 1"])
+    }
+
+    @Test func `without a terminal, being too late is reported in its first minute and at the machine's own time`()
+        throws
+    {
+        let lines = try run(
+            """
+            # Gives the machine a zone in which it is now $1 minutes past the job's hour.
+            call() {
+                shift=$(((hour * 3600 + $1 * 60 + 86400 - $(date +%s) % 86400) % 86400))
+                TZ=$(date -ud "@$shift" +LOC-%T) concord lock --cron "0 $hour * * *" --zone Asia/Kolkata --late "$2" \\
+                    /job -- echo ran 2>errors
+                echo $? $(grep -c 'skipped: it is too late' errors)
+            }
+            age=$((($(date +%s) + 19800 - hour * 3600) % 86400))
+            call 5 1h; call 1 1h; call 0 1h; call 5 "$((age - 2))s"; call 5 "$((age - 62))s"
+            """)
+        #expect(lines == ["124 0", "124 0", "124 1", "124 1", "124 0"])
+    }
+
+    @Test func `an unscheduled run checks its calendar, and is named like a real one`() throws {
+        let lines = try run(
+            """
+            try() { concord lock --unscheduled --cron "$1" --zone "$2" /job -- printenv CONCORD_OCCURRENCE CONCORD_PERIOD; }
+            named() { { read -r name; read -r time; } <ran; test "$(TZ=$1 date -d "$time" +%FT%R)" = "$name"; }
+            try junk UTC; echo $?
+            try @daily Tokyo 2>errors; echo $? $(grep -c 'did you mean Asia/Tokyo' errors)
+            try @daily asia/tokyo >ran; named Asia/Tokyo; echo $?
+            (export TZDIR=absent; try @daily Asia/Tokyo >ran 2>errors); named UTC; echo $? $(grep -c 'not checked' errors)
+            """)
+        #expect(lines == ["125", "125 1", "0", "0 1"])
+    }
+
     @Test func `two lines on one lock are reported even without a terminal`() throws {
         let lines = try run(
             """

@@ -12,6 +12,8 @@ package struct JobRequest: Sendable {
     package var named: String?
     /// Is told the final answer to each question, and whether two schedules share the lock.
     package var onAnswer: @Sendable (RunStartDocument, _ hasConflict: Bool) -> Void = { _, _ in }
+    /// Is told that a request has found the cluster unavailable, and that the wait for it goes on.
+    package var onOutage: @Sendable (ConcordError) -> Void = { _ in }
 
     package init(_ path: String, oncePer period: RunPeriod) throws(ConcordError) {
         self.path = path

@@ -11,6 +11,7 @@ struct RunClaim {
     private let timetable: Timetable
     private var request: RunStartRequest
     private let ttl: Duration
+    private let onOutage: @Sendable (ConcordError) -> Void
     private var patience: WaitPatience
     /// The end of the caller's wait or, if that is sooner, of the time in which the run can start.
     private var lockDeadline: Duration?
@@ -30,6 +31,7 @@ struct RunClaim {
         path = job.path
         timetable = job.timetable
         ttl = job.ttl
+        onOutage = job.onOutage
         request = RunStartRequest(timetable, retries: job.retries)
         request.named = job.named
         request.afterMilliseconds = after
@@ -48,7 +50,7 @@ struct RunClaim {
             try LeaseScope.requireValid()
             let lease: KeptLease
             do {
-                lease = try await client.leases.take(ttl, until: deadline)
+                lease = try await takeLease()
             } catch {
                 // A lease that nobody knows of starts nothing.
                 throw error.withUnknownOutcome(false)
@@ -64,6 +66,18 @@ struct RunClaim {
                 else { throw error.withUnknownOutcome(mayHaveStarted) }
             }
         }
+    }
+
+    private func takeLease() async throws(ConcordError) -> KeptLease {
+        if timetable.calendar != nil {
+            do throws(ConcordError) {
+                return try await client.leases.take(ttl)
+            } catch {
+                guard error.isOutage, hasTimeLeft else { throw error }
+                onOutage(error)
+            }
+        }
+        return try await client.leases.take(ttl, until: deadline)
     }
 
     private mutating func run(under lease: KeptLease) async throws(ConcordError) -> ConcordRun? {
@@ -141,6 +155,7 @@ struct RunClaim {
                     lease.preventReuse()
                 }
                 guard error.isOutage, mayHaveStarted || hasTimeLeft else { throw error }
+                onOutage(error)
                 await executor.environment.sleep(.milliseconds(ClientLimits.outagePauseMilliseconds))
                 if Task.isCancelled { throw .taskCancelled }
             }

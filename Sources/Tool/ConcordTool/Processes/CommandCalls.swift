@@ -30,6 +30,36 @@ enum CommandCalls {
         }
     }
 
+    /// Looks for a program as `execvp` does, and returns the `errno` with which that would fail.
+    static func error(finding program: String) -> Int32? {
+        let name = ArgumentBytes.bytes(of: program).map { CChar(truncatingIfNeeded: $0) }
+        let slash = CChar(UInt8(ascii: "/"))
+        // Safe here and below: the variable is copied at once, and each path outlives its call.
+        var search = "/bin:/usr/bin".utf8.map { CChar($0) }
+        if let own = unsafe getenv("PATH") {
+            search = unsafe Array(UnsafeBufferPointer(start: own, count: strlen(own)))
+        }
+        let folders = search.split(separator: CChar(UInt8(ascii: ":")), omittingEmptySubsequences: false)
+        var error = ENOENT
+        for folder in name.isEmpty || name.contains(slash) ? [[]] : folders {
+            let path: [CChar] = folder.isEmpty ? name : Array(folder) + [slash] + name
+            guard unsafe access(path + [0], F_OK) == 0 else { continue }
+            let isFolder = unsafe access(path + [slash, 0], F_OK) == 0
+            if !isFolder, unsafe access(path + [0], X_OK) == 0 { return nil }
+            error = EACCES
+        }
+        return error
+    }
+
+    /// What this machine's clock shows in its own zone, in milliseconds since it showed 1970.
+    static func localTime() -> Int64 {
+        var seconds = time_t(Date().timeIntervalSince1970)
+        // Safe: both variables outlive the call.
+        var parts = unsafe tm()
+        _ = unsafe localtime_r(&seconds, &parts)
+        return unsafe Int64(seconds + parts.tm_gmtoff) * 1000
+    }
+
     /// Returns the local address that routes to `host`, or `nil` if there is no route.
     static func localAddress(towards host: String, _ port: UInt16) -> String? {
         var text = [CChar](repeating: 0, count: 256)

@@ -1,5 +1,6 @@
 import CConcordProcess
 import ConcordAPI
+import ConcordCalendar
 import ConcordClient
 import ConcordCommandLine
 import Foundation
@@ -7,6 +8,8 @@ import Foundation
 /// What a child command holds while it runs.
 enum CommandClaim {
     case lock
+    /// The lock of a job, outside its schedule. A calendar has the zone in which the run is named.
+    case unscheduled(ZoneRules?)
     /// A lock that is taken only if a run is due.
     case run(JobRequest)
     /// A lock with a published value. After a loss, the command is started again once the lock is regained.
@@ -25,6 +28,11 @@ extension Tool {
         guard parsed.command == ["semaphore"] || !locks.tokens.contains(where: { $0.lock == node }) else {
             throw ConcordError(
                 .invalidArgument, detail: "an enclosing command already holds \(path), so waiting would deadlock")
+        }
+        // The first run may be days away, and a mistyped command would use it up.
+        if case .run = claim, parsed[ToolDeclaration.repeats], let error = CommandCalls.error(finding: words[0]) {
+            _ = fail("\(words[0]): \(CommandCalls.text(ofError: error))")
+            return CommandProcess.Ending.notFound(error).code
         }
         let process = try CommandProcess()
         let work = Task { await hold(claim, node, words, process) }
@@ -122,12 +130,12 @@ extension Tool {
         func entering(_ lock: ConcordLock) -> LockEnvironment {
             var locks = locks
             locks.enter(FencingTokenText(token: UInt64(lock.token.rawValue), lock: path))
-            addPresentTime(to: &locks)
+            if case .unscheduled(let zone) = claim { locks.addPresentTime(in: zone) }
             return locks
         }
         var value: ConcordValue?
         switch claim {
-        case .lock: break
+        case .lock, .unscheduled: break
         case .run(let job):
             return try await runScheduled(job, path, process) { run in
                 var locks = entering(run.lock)
@@ -165,7 +173,7 @@ extension Tool {
     private func lost(_ claim: CommandClaim, _ path: NodePath, _ cause: String) -> ConcordError {
         let subject =
             switch claim {
-            case .lock, .run: "the lock"
+            case .lock, .unscheduled, .run: "the lock"
             case .leadership: "the leadership of"
             case .permit: "the permit of"
             }

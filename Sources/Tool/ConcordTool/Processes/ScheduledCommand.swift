@@ -1,9 +1,13 @@
 import ConcordAPI
+import ConcordCalendar
 import ConcordClient
 import ConcordCommandLine
 import ConcordModel
 import Foundation
-import Synchronization
+
+#if SocketTransport
+    import ConcordLinux
+#endif
 
 // `concord lock` with --cron or --once-per.
 
@@ -89,7 +93,28 @@ extension Tool {
         job.ttl = commandTTL
         job.wait = parsed[ToolDeclaration.lockWait]
         job.named = parsed[ToolDeclaration.namedTime]
-        return parsed[ToolDeclaration.unscheduled] ? .lock : .run(job)
+        return parsed[ToolDeclaration.unscheduled] ? .unscheduled(try checkedZone()) : .run(job)
+    }
+
+    /// Checks the calendar of --unscheduled, which no member gets to see.
+    private func checkedZone() throws(ConcordError) -> ZoneRules? {
+        guard let cron = parsed[ToolDeclaration.cron] else { return nil }
+        let name = parsed[ToolDeclaration.cronZone] ?? "UTC"
+        do throws(CalendarError) {
+            _ = try CronExpression(cron)
+            try ZoneRules.checkName(name)
+            #if SocketTransport
+                let files = ZoneFiles()
+                if files.names(in: "")?.isEmpty == false { return try files.zone(name) }
+            #endif
+        } catch {
+            throw ConcordError(.invalidArgument, detail: error.message)
+        }
+        // Only the members need a time-zone database for real runs.
+        if name != "UTC" {
+            note("this machine has no time-zone database, so \(name) is not checked, and CONCORD_OCCURRENCE is in UTC")
+        }
+        return .utc
     }
 
     private func checkScheduleFlags() throws(ConcordError) {
@@ -122,9 +147,10 @@ extension Tool {
         _ job: JobRequest, _ path: NodePath, _ process: CommandProcess,
         _ body: (ConcordRun) async throws -> CommandProcess.Ending
     ) async throws -> CommandProcess.Ending {
-        let reporter = AnswerReporter(console: console, path: path.text, repeats: parsed[ToolDeclaration.repeats])
+        let reporter = AnswerReporter(console: console, path: path.text, parsed)
         var job = job
         job.onAnswer = { reporter.report($0, hasConflict: $1) }
+        job.onOutage = { reporter.report(outage: $0.explained(parsed, attempts: transport.attempts)) }
         func perform(_ run: ConcordRun) async throws -> CommandProcess.Ending {
             var ending = try await body(run)
             // A command that was told to stop may exit with 0 before its work is done.
@@ -154,62 +180,15 @@ extension Tool {
             }
         }
     }
-
-    /// Tells a command under --unscheduled the present time, in place of that of its run.
-    func addPresentTime(to locks: inout LockEnvironment) {
-        guard parsed[ToolDeclaration.unscheduled] else { return }
-        let now = Date().ISO8601Format()
-        locks.period = now
-        if parsed[ToolDeclaration.cron] != nil { locks.occurrence = now }
-    }
 }
 
-/// Tells the user what the cluster has answered.
-private final class AnswerReporter: Sendable {
-    private let console: Console
-    private let path: String
-    private let repeats: Bool
-    private let latest = Mutex<RunStartDocument?>(nil)
-    private let announced = Mutex<Int64?>(nil)
-
-    init(console: Console, path: String, repeats: Bool) {
-        self.console = console
-        self.path = path
-        self.repeats = repeats
-    }
-
-    var skipReason: String {
-        guard let answer = latest.withLock({ $0 }), let occurrence = answer.occurrence else {
-            return "\(path) has had its run in this period, or is still held"
-        }
-        let time = "\(occurrence) (\(answer.zone ?? "UTC"))"
-        if answer.reason == "too_late" {
-            return "it is too late for the run of \(path) for \(time); see --late and --for"
-        }
-        if answer.outcome == .early { return "the run of \(path) for \(time) is not due yet" }
-        return answer.outcome == .blocked ? "\(path) is still held" : "\(path) has had its run for \(time)"
-    }
-
-    func say(_ text: String) { console.writeError("concord lock: \(Tool.sanitized(text))\n") }
-
-    func report(_ answer: RunStartDocument, hasConflict: Bool) {
-        latest.withLock { $0 = answer }
-        if hasConflict {
-            say(
-                "warning: \(path) is asked for with two schedules, so one of them may never run; see "
-                    + "'concord schedules show \(path)'")
-        }
-        // Cron would mail anything else from every machine.
-        guard answer.outcome == .early && console.errorIsTerminal || repeats,
-            answer.outcome == .early || answer.outcome == .skipped
-        else { return }
-        let next = answer.outcome == .early ? answer.periodStartMilliseconds : answer.periodEndMilliseconds
-        let isNew = announced.withLock { announced in
-            defer { announced = next }
-            return announced != next
-        }
-        guard isNew else { return }
-        let time = Tool.time(UInt64(clamping: next))
-        say("the next run of \(path) is at \(time); its schedule is in \(answer.zone ?? "UTC")")
+extension LockEnvironment {
+    /// Tells a command under --unscheduled the present time, in place of that of its run.
+    mutating func addPresentTime(in zone: ZoneRules?) {
+        let now = Date()
+        period = now.ISO8601Format()
+        guard let zone, let minutes = try? CronExpression("* * * * *") else { return }
+        let time = Int64(now.timeIntervalSince1970 * 1000)
+        occurrence = CronSchedule(minutes, in: zone).latest(atOrBefore: time)?.name.description
     }
 }

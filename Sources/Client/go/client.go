@@ -12,6 +12,7 @@ package concord
 import (
 	"context"
 	"os"
+	"reflect"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -28,7 +29,7 @@ type Config struct {
 	TokenFile string
 	// Token is the access token itself (CONCORD_TOKEN). Set it or TokenFile, not both.
 	Token string
-	// CAFile replaces the system's certificate authorities (CONCORD_CA_FILE).
+	// CAFile replaces the system's certificate authorities (CONCORD_CA_FILE). It is read again for each new connection.
 	CAFile string
 	// CertFile and KeyFile hold a client certificate (CONCORD_CERT_FILE, CONCORD_KEY_FILE). They are read again for
 	// each new connection.
@@ -113,7 +114,7 @@ func (config Config) withDefaults() Config {
 	if config.Timeout == 0 {
 		config.Timeout = timeoutDefault
 	}
-	if config.Logger == nil {
+	if logger := reflect.ValueOf(config.Logger); !logger.IsValid() || logger.Kind() == reflect.Pointer && logger.IsNil() {
 		config.Logger = standardLogger{}
 	}
 	return config

@@ -2,6 +2,11 @@ package concord
 
 import (
 	"context"
+	"encoding/pem"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -69,18 +74,76 @@ func TestWrongArgumentsAreRefusedBeforeAnythingIsSent(t *testing.T) {
 	second := func(_ any, err error) error { return err }
 	for _, path := range []string{"", "a", "/", "/a/", "/a//b", "/a/../b", "/\xff"} {
 		expectError(t, second(c.Put(ctx, path, nil)), ErrInvalid)
-		expectError(t, c.WithLock(ctx, path, LockOptions{}, nil), ErrInvalid)
+		expectError(t, c.WithLock(ctx, path, LockOptions{}, s.work(nil)), ErrInvalid)
 	}
 	expectError(t, second(c.Create(ctx, "/a", nil, IfRevision(1))), ErrInvalid)
 	expectError(t, second(c.Transact(ctx, Txn{Else: []Op{OpDelete("/a", Parents())}})), ErrInvalid)
 	expectError(t, second(c.Instances(ctx, "a/b", Filter{})), ErrInvalid)
-	expectError(t, second(c.RunOnce(ctx, "/a", Schedule{}, RunOptions{}, nil)), ErrInvalid)
+	expectError(t, second(c.RunOnce(ctx, "/a", Schedule{}, RunOptions{}, doNothing)), ErrInvalid)
 	expectError(t, c.Register(ctx, "web", Instance{Address: "a"}, RegisterOptions{}), ErrInvalid)
 	expectError(t, second(c.Put(ctx, "/a", make([]byte, bodyBytesMax+1))), ErrInvalid)
 	expectError(t, second(c.Transact(ctx, Txn{Then: []Op{OpPut("/a", make([]byte, txnBytesMax))}})), ErrInvalid)
 	// This is ten nanoseconds.
 	expectError(t, c.WithLease(ctx, 10, func(context.Context, *Lease) error { return nil }), ErrInvalid)
 	s.expectNone("")
+}
+
+func TestNilArgumentsAreRefusedBeforeAnythingIsSent(t *testing.T) {
+	s := newStage(t)
+	c, ctx := s.client, s.ctx
+	second := func(_ any, err error) error { return err }
+	for _, err := range []error{
+		second(c.Put(ctx, "/a", nil, Ephemeral(nil))), second(c.Transact(ctx, Txn{Then: []Op{OpCreate("/a", nil, Ephemeral(nil))}})),
+		c.WithLease(ctx, 0, nil), c.WithLock(ctx, "/a", LockOptions{}, nil), c.Lead(ctx, "/a", LockOptions{}, nil),
+		second(c.RunOnce(ctx, "/a", Monthly(), RunOptions{}, nil)), c.RunEach(ctx, "/a", Cron("@daily", ""), RunOptions{}, nil),
+		c.Watch(ctx, "/a", WatchOptions{}, nil), c.Follow(ctx, "/a", nil), c.FollowHolder(ctx, "/a", nil),
+		c.FollowInstances(ctx, "a", Filter{}, nil),
+	} {
+		expectError(t, err, ErrInvalid)
+	}
+	s.expectNone("")
+	expectEqual[Logger](t, Config{Logger: (*recorder)(nil)}.withDefaults().Logger, standardLogger{})
+}
+
+func TestEachConnectionReadsTheAuthoritiesAndChecksTheName(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Concord-Cluster", clusterID)
+		w.Header().Set("Connection", "close")
+		io.WriteString(w, "{}")
+	}))
+	server.Config.ErrorLog = log.New(io.Discard, "", 0)
+	server.StartTLS()
+	defer server.Close()
+	file := filepath.Join(t.TempDir(), "ca.crt")
+	trust := func(certificate []byte) {
+		os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}), 0o600)
+	}
+	connect := func(endpoint string) func() string {
+		c, err := New(Config{Endpoints: []string{endpoint}, CAFile: file})
+		expectError(t, err, nil)
+		c.members.lookUp = func(context.Context, string) ([]string, error) { return []string{"127.0.0.1"}, nil }
+		return func() string {
+			if _, err := c.exchange(context.Background(), c.members.first(), request{route: "/"}, testPatience, nil); err != nil {
+				return err.Detail
+			}
+			return ""
+		}
+	}
+	// With a changed modulus, this is another authority's certificate.
+	other := append([]byte{}, server.Certificate().Raw...)
+	other[strings.Index(string(other), string(server.Certificate().RawSubjectPublicKeyInfo))+64] ^= 1
+	trust(other)
+	ask := connect(server.URL)
+	expectEqual(t, strings.Contains(ask(), "unknown authority"), true)
+	trust(server.Certificate().Raw)
+	expectEqual(t, ask(), "")
+	misnamed := connect(strings.Replace(server.URL, "127.0.0.1", "member.invalid", 1))
+	expectEqual(t, strings.Contains(misnamed(), "not member.invalid"), true)
+	os.WriteFile(file, nil, 0o600)
+	expectEqual(t, ask(), "")
+	trust(other)
+	expectEqual(t, strings.Contains(ask(), "unknown authority"), true)
 }
 
 func FuzzEndpoint(f *testing.F) {

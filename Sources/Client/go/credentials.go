@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -96,18 +97,52 @@ func parseToken(text, source string) (string, *Error) {
 	return token, nil
 }
 
+// A tlsSource has the TLS settings for each new connection.
+type tlsSource struct {
+	base   *tls.Config
+	caFile string
+	// authorities is nil for those of the system.
+	authorities atomic.Pointer[x509.CertPool]
+}
+
+func newTLSSource(config Config) (*tlsSource, *Error) {
+	s := &tlsSource{caFile: config.CAFile}
+	var err *Error
+	if s.caFile != "" {
+		err = s.readAuthorities()
+	}
+	if err == nil {
+		s.base, err = newTLSConfig(config)
+	}
+	return s, err
+}
+
+func (s *tlsSource) current(host string) *tls.Config {
+	if isRegular(s.caFile) {
+		// A file that is being rewritten may be empty for a moment, and then the last authorities serve.
+		_ = s.readAuthorities()
+	}
+	config := s.base.Clone()
+	config.ServerName = host
+	config.RootCAs = s.authorities.Load()
+	return config
+}
+
+func (s *tlsSource) readAuthorities() *Error {
+	text, err := os.ReadFile(s.caFile)
+	if err != nil {
+		return invalid("the file of authorities cannot be read: %v", err)
+	}
+	authorities := x509.NewCertPool()
+	if !authorities.AppendCertsFromPEM(text) {
+		return invalid("%s holds no certificate in PEM format", s.caFile)
+	}
+	s.authorities.Store(authorities)
+	return nil
+}
+
 func newTLSConfig(config Config) (*tls.Config, *Error) {
 	result := &tls.Config{MinVersion: tls.VersionTLS12}
-	if config.CAFile != "" {
-		authorities, err := os.ReadFile(config.CAFile)
-		if err != nil {
-			return nil, invalid("the file of authorities cannot be read: %v", err)
-		}
-		result.RootCAs = x509.NewCertPool()
-		if !result.RootCAs.AppendCertsFromPEM(authorities) {
-			return nil, invalid("%s holds no certificate in PEM format", config.CAFile)
-		}
-	}
 	if (config.CertFile == "") != (config.KeyFile == "") {
 		return nil, invalid("a client certificate needs both CertFile and KeyFile")
 	}

@@ -144,3 +144,5 @@ func refusal(status int, body []byte) *Error {
 		retryAfter:     shorter(time.Duration(problem.RetryAfter)*time.Millisecond, timeoutMax),
 	}
 }
+
+func nilCallback() *Error { return invalid("the callback is nil") }

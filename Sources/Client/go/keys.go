@@ -214,6 +214,9 @@ func Sequential(prefix string) WriteOption { return WriteOption{name: "sequentia
 
 // Ephemeral makes the node end with the lease.
 func Ephemeral(lease *Lease) WriteOption {
+	if lease == nil {
+		return WriteOption{name: "lease", value: ""}
+	}
 	return WriteOption{name: "lease", value: lease.id, lease: lease}
 }
 

@@ -62,6 +62,9 @@ func (l *Lease) lose(reason string) { l.client.keeper.lose(l, reason) }
 //
 // If the lease is lost, work's context is cancelled, and the result is ErrLeaseLost whatever work returns.
 func (c *Client) WithLease(ctx context.Context, ttl time.Duration, work func(context.Context, *Lease) error) error {
+	if work == nil {
+		return nilCallback()
+	}
 	lease, err := c.grant(ctx, ttl, c.now())
 	if err != nil {
 		return err
@@ -175,6 +178,7 @@ func (l *Lease) release(fence *Fence) *Error {
 	select {
 	case <-l.revoke():
 	case <-ctx.Done():
+		c.log.add(Logger.Warn, "a lease cannot be released; trying until it expires", "lease", l.id)
 	}
 	if !isLost {
 		return nil
@@ -192,18 +196,13 @@ func (l *Lease) revoke() <-chan struct{} {
 	c.revoking[done] = struct{}{}
 	c.mu.Unlock()
 	go func() {
-		r := request{method: http.MethodDelete, route: "/v1/leases/" + l.id, cluster: l.cluster}
-		ctx, cancel := context.WithTimeout(context.Background(), c.timeout)
-		defer cancel()
 		pace := c.newPace()
 		pace.budget = c.releaseWait
-		for ctx.Err() == nil && c.takeSlot(ctx, never) == nil {
-			_, err := c.attempt(ctx, pace, r, nil, c.timeout, nil)
-			<-c.slots
-			if err == nil || !err.isTransient {
+		expiry := c.now() + l.ttl
+		for !l.tryToRevoke(pace) {
+			if c.now() >= expiry || c.interruption(context.Background()) != nil {
 				break
 			}
-			pace.failed(ctx, err, never)
 		}
 		c.mu.Lock()
 		delete(c.revoking, done)
@@ -211,6 +210,23 @@ func (l *Lease) revoke() <-chan struct{} {
 		close(done)
 	}()
 	return done
+}
+
+// tryToRevoke returns whether a member has given a final answer within the time of one call.
+func (l *Lease) tryToRevoke(pace *pace) bool {
+	c := l.client
+	r := request{method: http.MethodDelete, route: "/v1/leases/" + l.id, cluster: l.cluster}
+	ctx, cancel := context.WithTimeout(context.Background(), c.timeout)
+	defer cancel()
+	for ctx.Err() == nil && c.takeSlot(ctx, never) == nil {
+		_, err := c.attempt(ctx, pace, r, nil, c.timeout, nil)
+		<-c.slots
+		if err == nil || !err.isTransient {
+			return true
+		}
+		pace.failed(ctx, err, never)
+	}
+	return false
 }
 
 // giveUp revokes a lease under which no work runs, and waits briefly in case the process is about to exit.

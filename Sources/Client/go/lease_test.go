@@ -328,3 +328,16 @@ func TestAFloodOfRetriesDoesNotPushALossOutOfTheLog(t *testing.T) {
 	s.log.Unlock()
 	until(t, "the loss is logged", func() bool { return s.log.add("") == "error " })
 }
+
+func TestAReleaseInAnOutageIsLoggedAndOutlastsTheTimeoutOfACall(t *testing.T) {
+	s := newStage(t)
+	h := s.hold()
+	s.client.timeout = 50 * time.Millisecond
+	s.client.releaseWait = s.client.timeout
+	h.finish <- nil
+	expectError(t, receive(t, h.result, "the result"), nil)
+	s.expectNone("PUT")
+	s.early = nil
+	s.expect("DELETE /v1/leases/")
+	expectEqual(t, strings.Contains(s.log.add(""), "warn"), true)
+}

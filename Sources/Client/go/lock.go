@@ -23,7 +23,8 @@ type LockOptions struct {
 	TTL time.Duration
 	// Value is shown to others as Holder.Value. It may be this process's address, for example.
 	Value []byte
-	// Wait limits the wait for the lock, and for a cluster that is unavailable. Zero waits until the context ends.
+	// Wait limits the wait for the lock, and for a cluster that is unavailable. Zero waits until the context ends,
+	// even if no member has ever answered.
 	Wait time.Duration
 	// NoWait gives up at once if the lock is held.
 	NoWait bool
@@ -51,6 +52,9 @@ func (c *Client) Lead(ctx context.Context, path string, options LockOptions, wor
 }
 
 func (c *Client) hold(ctx context.Context, path string, options LockOptions, work func(context.Context, *Lock) error) (bool, error) {
+	if work == nil {
+		return false, nilCallback()
+	}
 	route, deadline, err := c.prepareClaim(ctx, "/v1/locks", path, options.Wait)
 	if err != nil {
 		return false, err
@@ -225,6 +229,9 @@ func (c *Client) Holder(ctx context.Context, path string) (*Holder, error) {
 // FollowHolder calls handle with the lock's holder or nil, at first and whenever that changes. It may skip holders,
 // and otherwise behaves like Watch.
 func (c *Client) FollowHolder(ctx context.Context, path string, handle func(*Holder) error) error {
+	if handle == nil {
+		return nilCallback()
+	}
 	route, err := routeBelow("/v1/locks", path)
 	if err != nil {
 		return err

@@ -16,7 +16,7 @@ import (
 // A ring has the members in the order in which they are tried. Calls stay with one member until it fails.
 type ring struct {
 	endpoints []*endpoint
-	tls       *tls.Config
+	tls       *tlsSource
 	lookUp    func(ctx context.Context, host string) ([]string, error)
 
 	mu sync.Mutex
@@ -48,7 +48,7 @@ func newRing(config Config) (*ring, *Error) {
 	if len(config.Endpoints) == 0 || len(config.Endpoints) > membersMax {
 		return nil, invalid("a client needs 1 to %d endpoints, not %d", membersMax, len(config.Endpoints))
 	}
-	secure, err := newTLSConfig(config)
+	secure, err := newTLSSource(config)
 	if err != nil {
 		return nil, err
 	}
@@ -101,8 +101,10 @@ func (r *ring) add(e *endpoint) {
 			DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 				return r.dial(ctx, e, index, address)
 			},
-			TLSClientConfig: r.tls, TLSHandshakeTimeout: timeoutDefault, DisableCompression: true,
-			MaxIdleConnsPerHost: idleMax, IdleConnTimeout: timeoutDefault,
+			DialTLSContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+				return r.dialTLS(ctx, e, index, address)
+			},
+			DisableCompression: true, MaxIdleConnsPerHost: idleMax, IdleConnTimeout: timeoutDefault,
 		}
 	}
 	r.members = append(r.members, &member{e, len(r.members), transport(callsMax), transport(1)})
@@ -118,6 +120,22 @@ func (r *ring) dial(ctx context.Context, e *endpoint, index int, address string)
 	}
 	dialer := net.Dialer{Timeout: timeoutDefault}
 	return dialer.DialContext(ctx, "tcp", net.JoinHostPort(host, port))
+}
+
+func (r *ring) dialTLS(ctx context.Context, e *endpoint, index int, address string) (net.Conn, error) {
+	plain, err := r.dial(ctx, e, index, address)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeoutDefault)
+	defer cancel()
+	host, _, _ := net.SplitHostPort(address)
+	secure := tls.Client(plain, r.tls.current(host))
+	if err := secure.HandshakeContext(ctx); err != nil {
+		plain.Close()
+		return nil, err
+	}
+	return secure, nil
 }
 
 // resolve returns one address of a name. While the name server is slow or down, the known addresses serve.

@@ -124,3 +124,25 @@ func TestRunEachOutlastsAFailedJobButNotARefusal(t *testing.T) {
 	s.expect("DELETE").reply(200, "{}")
 	expectError(t, receive(t, result, "the result"), ErrAccessDenied)
 }
+
+func TestRunEachAsksTheNextMemberIfOneLacksTheZoneAndOutlastsAllLackingIt(t *testing.T) {
+	s := newStage(t)
+	start(func() error {
+		return s.client.RunEach(s.ctx, "/a", Cron("0 7 * * *", "Europe/London"), RunOptions{TTL: 24 * time.Hour}, doNothing)
+	})
+	s.expect("POST /v1/leases?").grant(leaseID)
+	for member := 0; member < 3; member++ {
+		expectEqual(t, s.expect(starts).refuse(503, "recovering").member, member)
+	}
+	last := s.expect(starts)
+	s.at(cronOutageWait.Seconds())
+	last.refuse(503, "recovering")
+	s.expect("DELETE").reply(200, "{}")
+	until(t, "it asks again", func() bool {
+		s.clock.Add(int64(10 * time.Millisecond))
+		return len(s.arrivals) > 0
+	})
+	s.expect("POST /v1/leases?").grant(leaseID)
+	s.expect(starts).reply(201, started)
+	s.expect("PATCH")
+}

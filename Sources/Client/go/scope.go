@@ -14,7 +14,7 @@ type Fence struct {
 }
 
 // WithFence returns a context whose writes carry a fencing token. It serves work that is done for a holder outside its
-// own context, such as in another process.
+// own context, such as in another process. The token of an enclosing `concord lock` command is sent only in this way.
 func WithFence(ctx context.Context, fence Fence) context.Context {
 	return context.WithValue(ctx, scopeKey{}, &scope{outer: scopeOf(ctx), fence: &fence})
 }

@@ -61,6 +61,9 @@ func (c *Client) Instances(ctx context.Context, service string, filter Filter) (
 // FollowInstances calls handle with the result of Instances, at first and whenever that changes. It may skip lists,
 // and otherwise behaves like Watch. An outage never looks like an empty list.
 func (c *Client) FollowInstances(ctx context.Context, service string, filter Filter, handle func([]Instance) error) error {
+	if handle == nil {
+		return nilCallback()
+	}
 	route, err := routeNamed("/v1/services", service)
 	if err != nil {
 		return err

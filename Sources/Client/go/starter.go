@@ -43,6 +43,9 @@ func (d startDocument) wait() time.Duration {
 }
 
 func (s *starter) run(ctx context.Context, job func(context.Context, *Run) error) error {
+	if job == nil {
+		return nilCallback()
+	}
 	c := s.client
 	err := s.schedule.check()
 	if err == nil {

@@ -179,6 +179,9 @@ func (op Op) check() (string, *Error) {
 			return "", invalid("%s does not take the option %s", op.kind, name)
 		}
 	}
+	if op.options["lease"] == "" {
+		return "", invalid("Ephemeral needs the lease of WithLease or of a lock, not nil")
+	}
 	prefix, isSequential := op.options["sequential"].(string)
 	if !utf8.ValidString(prefix) {
 		return "", invalid("the prefix %q is not UTF-8", prefix)

@@ -54,6 +54,9 @@ type eventDocument struct {
 // Watch waits out any outage, also at its start. It returns when handle fails, the context ends, or the cluster
 // refuses the watch.
 func (c *Client) Watch(ctx context.Context, path string, options WatchOptions, handle func(Update) error) error {
+	if handle == nil {
+		return nilCallback()
+	}
 	if _, err := escapePath(path); err != nil {
 		return err
 	}
@@ -70,6 +73,9 @@ func (c *Client) Watch(ctx context.Context, path string, options WatchOptions, h
 // Follow calls handle with the node, or with nil while there is none: at first, and after each change. It otherwise
 // behaves like Watch.
 func (c *Client) Follow(ctx context.Context, path string, handle func(*Node) error) error {
+	if handle == nil {
+		return nilCallback()
+	}
 	return c.Watch(ctx, path, WatchOptions{}, func(update Update) error {
 		if len(update.Nodes) > 0 {
 			return handle(&update.Nodes[0])

@@ -34,7 +34,7 @@ func TestALockAndAWatchOutlastARotationButNotARevocation(t *testing.T) {
 		return nil
 	}), concord.ErrLeaseLost)
 	expectEqual(t, hasOutlasted, true)
-	expectError(t, c.Follow(ctx, "/app", nil), concord.ErrAccessDenied)
+	expectError(t, c.Follow(ctx, "/app", func(*concord.Node) error { return nil }), concord.ErrAccessDenied)
 }
 
 // This test is not parallel, because it changes a variable.

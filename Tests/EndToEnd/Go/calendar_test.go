@@ -43,6 +43,6 @@ func TestRunEachRunsTheTimeThatIsDueAndRefusesAWrongCalendar(t *testing.T) {
 	run := next()
 	expectEqual(t, run.PeriodEnd.Sub(run.PeriodStart), time.Minute)
 	for _, wrong := range []concord.Schedule{concord.Cron("61 * * * *", ""), concord.Cron("* * * * *", "Mars/Olympus")} {
-		expectError(t, c.RunEach(ctx, "/wrong", wrong, concord.RunOptions{}, nil), concord.ErrInvalid)
+		expectError(t, c.RunEach(ctx, "/wrong", wrong, concord.RunOptions{}, func(context.Context, *concord.Run) error { return nil }), concord.ErrInvalid)
 	}
 }

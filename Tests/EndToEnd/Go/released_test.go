@@ -3,6 +3,7 @@
 package tests
 
 import (
+	"context"
 	"strings"
 	"testing"
 
@@ -11,6 +12,6 @@ import (
 
 func TestACalendarAsksForAnUpgrade(t *testing.T) {
 	c, ctx := begin(t)
-	err := c.RunEach(ctx, "/each", concord.Cron("* * * * *", "UTC"), concord.RunOptions{}, nil)
+	err := c.RunEach(ctx, "/each", concord.Cron("* * * * *", "UTC"), concord.RunOptions{}, func(context.Context, *concord.Run) error { return nil })
 	expectEqual(t, strings.Contains(err.Error(), "release 0.5.0 or later"), true)
 }

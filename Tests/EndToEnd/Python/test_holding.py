@@ -243,6 +243,15 @@ class Finishing(Holding):
             pass
         self.arrived(REVOCATION)
 
+    def test_a_release_in_an_outage_is_logged_and_outlasts_the_timeout_of_a_call(self):
+        self.script(REVOCATION, *[lambda _: suspend(31) or BROKEN] * 2, SILENT)
+        self.script(LOOK, then=SILENT)
+        with self.assertLogs("concord", "WARNING") as logs:
+            with self.client.lock("/a", ttl=TTL):
+                pass
+            self.arrived(REVOCATION, 4)
+            until(lambda: "cannot release the lock /a" in "".join(logs.output), "the warning")
+
     def test_a_repeated_revocation_is_not_taken_for_a_loss(self):
         self.script(REVOCATION, BROKEN, problem(410, "lease_expired"))
         with self.client.lock("/a", ttl=TTL):
@@ -335,17 +344,3 @@ class Tasks(Holding):
 
         asyncio.run(cancel())
         self.arrived(REVOCATION)
-
-    def test_a_task_that_outlives_the_block_cannot_write(self):
-        async def outlive():
-            async def write():
-                await ended.wait()
-                await self.tasks.put("/a", "1")
-
-            ended = asyncio.Event()
-            async with self.tasks.lock("/a", ttl=TTL):
-                task = asyncio.create_task(write())
-            ended.set()
-            await task
-
-        self.assertRaisesRegex(concord.LeaseLost, "block has ended", asyncio.run, outlive())

@@ -27,8 +27,9 @@ key = client.follow(path)
 client.put(path, "0")
 with client.register(path[1:], "127.0.0.1", 1, drain=0, wait_for_port=False), client.lock(path, ttl=60) as lock:
     if not os.fork():
-        assert lock.wait_lost() and fails(lock.check) and fails(lambda: client.put(path, "x")) and fails(key.latest)
-        concord.Client().increment(path)
+        assert lock.wait_lost() and fails(lock.check) and fails(key.latest)
+        assert fails(lambda: client.put(path, "x", fence=lock))
+        client.increment(path)
         sys.exit(0)
     assert os.wait()[1] == 0
     assert client.holder(path).token == lock.token and client.instances(path[1:])

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import sys
 import time
 from unittest import mock
 
@@ -74,6 +75,47 @@ class Timetables(Scripted):
     def test_a_member_without_calendars_is_named_as_the_cause(self):
         self.script(START, problem(400, "invalid_request", detail="unknown member 'cron'"))
         self.assertRaisesRegex(concord.Conflict, "upgrade", self.client.run_each, "/a", self.fail, cron="@daily")
+
+    def test_a_member_without_the_zone_is_passed_over_and_the_loop_outlasts_all_lacking_it(self):
+        lacking = problem(503, "recovering")
+        late = [lambda _: suspend(601) or lacking]
+        self.script(START, *[lacking] * 3, *late, answer("started"), problem(403, "forbidden"))
+        with mock.patch("concord._limits.CALENDAR_ERROR_PAUSE", 0), self.assertRaises(concord.AccessDenied):
+            self.client.run_each("/a", lambda _: None, cron="@daily", zone="Europe/London", ttl=86_400)
+        self.assertEqual({it.member for it in self.requests(START)[:3]}, {0, 1, 2})
+        self.assertEqual(self.results(), [True])
+
+    def test_an_exit_is_a_success_only_with_the_code_zero(self):
+        async def job(code):
+            with self.assertRaises(SystemExit):
+                await self.tasks.run_once("/a", lambda _: sys.exit(code), period="1h", ttl=TTL)
+
+        self.script(START, then=answer("started"))
+        for code in [0, None, 1, "failed"]:
+            with self.assertRaises(SystemExit):
+                self.client.run_once("/a", lambda _, code=code: sys.exit(code), period="1h", ttl=TTL)
+            asyncio.run(job(code))
+        self.assertEqual(self.results(), [True] * 4 + [False] * 4)
+
+    def test_a_function_that_cannot_do_the_work_uses_up_no_period(self):
+        async def coroutine(_):
+            pass
+
+        def generator(_):
+            yield
+
+        self.script("POST", then=problem(403, "forbidden"))
+        for method, options in [("lead", {}), ("run_once", {"period": "1h"}), ("run_each", {"cron": "@daily"})]:
+            self.assertRaisesRegex(TypeError, "AsyncClient", getattr(self.client, method), "/a", coroutine, **options)
+            for wrong in [None, generator, lambda: None]:
+                self.assertRaises(TypeError, getattr(self.client, method), "/a", wrong, **options)
+                self.assertRaises(TypeError, asyncio.run, getattr(self.tasks, method)("/a", wrong, **options))
+        self.assertEqual(self.seen, [])
+
+    def test_a_plain_function_that_has_run_under_asyncio_is_a_success(self):
+        self.script(START, answer("started"))
+        self.assertTrue(asyncio.run(self.tasks.run_once("/a", lambda _: None, period="1h", ttl=TTL)))
+        self.assertEqual(self.results(), [True])
 
     def test_a_long_wait_ends_when_the_wall_clock_jumps(self):
         def jump(_):

@@ -8,6 +8,7 @@ Durations are seconds or a `timedelta`. The library reports to the logger "conco
 
 from . import txn
 from ._client import AsyncClient, Client
+from ._enclosing import detached, to_thread
 from ._errors import (
     AccessDenied,
     AlreadyExists,
@@ -57,5 +58,7 @@ __all__ = [
     "Unavailable",
     "View",
     "Written",
+    "detached",
+    "to_thread",
     "txn",
 ]

@@ -5,7 +5,8 @@ import contextlib
 from collections.abc import Callable, Coroutine
 from typing import Any, Generic, Protocol, TypeVar
 
-from ._caller import Caller, Core, enclosing
+from ._caller import Caller, Core
+from ._enclosing import Entry, enclosing
 from ._errors import ConcordError
 from ._leases import Tenure
 
@@ -24,19 +25,21 @@ class _Entries(Generic[H]):
     def __init__(self, core: Core, begin: Callable[[Caller], Coroutine[Any, Any, H]]) -> None:
         self._core = core
         self._begin = begin
-        self._entered: list[Tenure] = []
+        self._entered: list[Entry] = []
 
     def _push(self, tenure: Tenure) -> None:
-        self._entered.append(tenure)
-        enclosing.set((*enclosing.get(), tenure))
+        self._entered.append(Entry(tenure))
 
     def _pop(self) -> Tenure:
         # Some frameworks leave a block in another context than the one that entered it.
-        around = enclosing.get()
-        tenure = next((it for it in reversed(around) if it in self._entered), None) or self._entered[-1]
-        self._entered.remove(tenure)
-        enclosing.set(tuple(it for it in around if it is not tenure))
-        return tenure
+        entry = next((it for it in reversed(enclosing()) if it in self._entered), None) or self._entered[-1]
+        self._entered.remove(entry)
+        entry.end()
+        return entry.tenure
+
+
+def _is_success(raised: BaseException | None) -> bool:
+    return raised is None or (isinstance(raised, SystemExit) and raised.code in (None, 0))
 
 
 def _replaces(failure: ConcordError, raised: BaseException | None) -> bool:
@@ -56,7 +59,7 @@ class Block(_Entries[H]):
         runtime = tenure.cluster.runtime
         if runtime.is_inherited:
             return
-        future = runtime.submit(tenure.finish(raised is None))
+        future = runtime.submit(tenure.finish(_is_success(raised)))
         try:
             future.result()
         except ConcordError as failure:
@@ -119,7 +122,7 @@ class AsyncBlock(_Entries[H]):
         tenure = self._pop()
         runtime = tenure.cluster.runtime
         interruption = self._interruptions.pop(tenure)
-        succeeded = raised is None and not interruption.is_cancelled
+        succeeded = _is_success(raised) and not interruption.is_cancelled
         is_interrupted = interruption.disarm() and isinstance(raised, asyncio.CancelledError)
         if runtime.is_inherited:
             return

@@ -4,11 +4,11 @@ import asyncio
 import contextlib
 import dataclasses
 from collections.abc import Callable, Coroutine, Iterable, Iterator
-from contextvars import ContextVar
 from typing import Any, TypeVar
 from urllib.parse import quote
 
 from ._cluster import Cluster, Reply, Request
+from ._enclosing import enclosing
 from ._errors import ConcordError, LeaseLost, closed
 from ._handles import Lease, Lock
 from ._leases import Keeper, KeptLease, Tenure, while_alive
@@ -18,9 +18,6 @@ from ._values import Fence, checked_path
 
 T = TypeVar("T")
 Fences = Lock | Fence | Iterable[Lock | Fence]
-
-# What the blocks around the current code depend on, outermost first. Tasks inherit it, and threads do not.
-enclosing: ContextVar[tuple[Tenure, ...]] = ContextVar("concord", default=())
 
 
 class Session:
@@ -54,11 +51,8 @@ class Core:
         return self._sessions.get(owner) or self._sessions.setdefault(owner, Session(self.settings, owner))
 
     def is_bound_by(self, lease: KeptLease) -> bool:
-        """A block binds every client of its cluster. In a forked child, it binds only the client that began it."""
-        settings = lease.cluster.settings
-        if settings is self.settings:
-            return True
-        return not lease.cluster.runtime.is_inherited and not self._endpoints.isdisjoint(settings.endpoints)
+        """A block binds every client of its cluster."""
+        return not self._endpoints.isdisjoint(lease.cluster.settings.endpoints)
 
 
 class Caller:
@@ -70,7 +64,17 @@ class Caller:
         self.core = core
         self.session = core.session()
         self.cluster = self.session.cluster
-        self.leases = [it for it in enclosing.get() if isinstance(it, KeptLease) and core.is_bound_by(it)]
+        self.leases: list[KeptLease] = []
+        # The locks of the ended blocks that have started this task.
+        self._outlived: list[Fence] = []
+        for entry in enclosing():
+            lease = entry.tenure
+            if not isinstance(lease, KeptLease) or not core.is_bound_by(lease):
+                continue
+            if not entry.has_ended:
+                self.leases.append(lease)
+            elif lease.lock:
+                self._outlived.append(lease.lock)
         self._has_written = False
         self._tenure: Tenure | None = None
         self._has_left = False
@@ -98,9 +102,13 @@ class Caller:
 
     def check(self) -> None:
         for lease in self.leases:
-            if failure := lease.failure():
+            if failure := lease.loss():
                 failure.outcome_unknown = self._has_written
                 raise failure
+
+    def until_lost(self) -> contextlib.AbstractAsyncContextManager[None]:
+        """Ends a wait when an enclosing lease is lost, but not when its block merely ends."""
+        return while_alive(self.leases, KeptLease.loss)
 
     def own(self, tenure: Tenure) -> None:
         """Gives `tenure` up if the call fails or is interrupted, even in the moment of its success."""
@@ -122,7 +130,7 @@ class Caller:
         innermost = self.leases[-1] if self.leases else None
         request = dataclasses.replace(request, cluster=innermost.cluster_id if innermost else None)
         try:
-            async with while_alive(self.leases):
+            async with while_alive(self.leases) if request.is_write else self.until_lost():
                 self._has_written = request.is_write
                 return await self.cluster.send(request, parse)
         except ConcordError as error:
@@ -141,6 +149,20 @@ class Caller:
             elif not isinstance(given, Fence):
                 raise TypeError(f"fence must be a Lock or a Fence(lock, token), not {given!r}")
             fences.append(given.fence if isinstance(given, Lock) else given)
+        for ended in self._outlived:
+            if all(it.lock != ended.lock for it in fences):
+                raise LeaseLost(
+                    "lease_expired",
+                    f"this work was started under the lock {ended.lock}, whose block has ended; take the lock again, "
+                    "or start the work or write in `with concord.detached():` if it needs no lock",
+                )
         tokens = ", ".join(f'{int(it.token)}; lock="{quote(checked_path(it.lock))}"' for it in dict.fromkeys(fences))
         headers = {**request.headers, "Concord-Fencing-Token": tokens}
-        return await self.send(dataclasses.replace(request, headers=headers, is_write=True), parse)
+        done: asyncio.Future[None] = asyncio.Future()
+        for lease in self.leases:
+            lease.writes.add(done)
+            done.add_done_callback(lease.writes.discard)
+        try:
+            return await self.send(dataclasses.replace(request, headers=headers, is_write=True), parse)
+        finally:
+            done.set_result(None)

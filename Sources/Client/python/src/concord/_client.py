@@ -2,9 +2,10 @@
 
 import asyncio
 import concurrent.futures
+import contextlib
 import inspect
 from collections.abc import Awaitable, Callable, Iterable
-from typing import Self, TypeVar
+from typing import Self, TypeVar, cast
 
 from . import _keys, _locks, _methods, _schedules, _services, _watches
 from ._blocks import AsyncBlock, Block
@@ -49,7 +50,10 @@ class _Base:
 
 
 class Client(_Base):
-    """A client for threads, which can all share one. A forked child can go on using it, but inherits no lease."""
+    """A client for threads, which can all share one.
+
+    A forked child can go on using it, but inherits no lock, lease, registration or stream.
+    """
 
     get = _methods.call(_keys.get)
     children = _methods.call(_keys.children)
@@ -75,6 +79,7 @@ class Client(_Base):
 
         It returns what `work` returns while it still leads. Only an outage at the very start raises Unavailable.
         """
+        _check_function(work, may_be_async=False)
         campaign = _Campaign()
         while True:
             with campaign, self.lock(path, value=value, ttl=ttl) as lock:
@@ -104,9 +109,11 @@ class Client(_Base):
         `cron`, such as "0 7 * * 1-5", names times in `zone`, of which the latest may start for `late`, by default an
         hour. A call that is slightly early waits for its time.
 
-        The run is recorded as a failure if `job` raises. With `retry`, the job runs unless it has had a success. The
-        wait for a held lock ends after `wait`, or when the run can no longer start. `ttl` is 10 s, with `cron` 120 s.
+        The run is recorded as a failure if `job` raises, except by `sys.exit(0)`. With `retry`, the job runs unless it
+        has had a success. The wait for a held lock ends after `wait`, or when the run can no longer start. `ttl` is
+        10 s, with `cron` 120 s.
         """
+        _check_function(job, may_be_async=False)
         runs = _schedules.Job(path, _schedules.timetable(period, offset, cron, zone, late), retry, ttl, wait)
         try:
             with Block(self._core, runs.start_once) as run:
@@ -130,6 +137,7 @@ class Client(_Base):
 
         Outages and the exceptions of `job` are logged, and do not end it. A lasting refusal does.
         """
+        _check_function(job, may_be_async=False)
         runs = _schedules.Job(path, _schedules.timetable(None, 0, cron, zone, late), retry, ttl, None)
         while not self._core.settings.is_closed:
             with _Turn() as turn, Block(self._core, runs.start_next) as run:
@@ -173,12 +181,13 @@ class AsyncClient(_Base):
         self, path: str, work: Callable[[Lock], Awaitable[T]], *, value: Value = None, ttl: Duration = 10
     ) -> T:
         """Like `Client.lead`. A loss cancels `work`."""
+        _check_function(work, may_be_async=True)
         campaign = _Campaign()
         while True:
             with campaign:
                 async with self.lock(path, value=value, ttl=ttl) as lock:
                     campaign.begin_term(lock)
-                    result = await work(lock)
+                    result = await _awaited(work(lock))
                     campaign.end_term(lock)
             if campaign.is_over:
                 return result
@@ -198,10 +207,11 @@ class AsyncClient(_Base):
         wait: Duration | None = None,
     ) -> bool:
         """Like `Client.run_once`. A loss cancels `job`, and a run that was cancelled has failed."""
+        _check_function(job, may_be_async=True)
         runs = _schedules.Job(path, _schedules.timetable(period, offset, cron, zone, late), retry, ttl, wait)
         try:
             async with AsyncBlock(self._core, runs.start_once) as run:
-                await job(run)
+                await _awaited(job(run))
         except _schedules.NotDue:
             return False
         return True
@@ -218,12 +228,13 @@ class AsyncClient(_Base):
         ttl: Duration | None = None,
     ) -> None:
         """Like `Client.run_each`. It also ends when the task is cancelled."""
+        _check_function(job, may_be_async=True)
         runs = _schedules.Job(path, _schedules.timetable(None, 0, cron, zone, late), retry, ttl, None)
         while not self._core.settings.is_closed:
             with _Turn() as turn:
                 async with AsyncBlock(self._core, runs.start_next) as run:
                     turn.run = run
-                    await job(run)
+                    await _awaited(job(run))
             if (task := asyncio.current_task()) and task.cancelling():
                 raise asyncio.CancelledError  # The job has swallowed it.
 
@@ -276,6 +287,28 @@ class _Turn:
             logger.error("the run of %s for %s has failed", self.run.path, self.run.occurrence, exc_info=raised)
             return True
         return isinstance(raised, ConcordError) and raised.code == "closed"
+
+
+def _check_function(work: Callable[..., object], *, may_be_async: bool) -> None:
+    """Refuses what would fail only after it has taken the lock, or used up the period."""
+    if not callable(work):
+        raise TypeError(f"the work must be a function, not {work!r}")
+    for function in (work, type(work).__call__):
+        if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+            raise TypeError("the work must not be a generator, since calling one runs nothing")
+        if inspect.iscoroutinefunction(function) and not may_be_async:
+            raise TypeError("an async function needs an AsyncClient")
+    try:
+        with contextlib.suppress(ValueError):  # Some built-in functions have no signature.
+            inspect.signature(work, follow_wrapped=False).bind(None)
+    except TypeError as error:
+        raise TypeError(f"the work must take the lock or run as its one argument: {error}") from None
+
+
+async def _awaited(result: Awaitable[T]) -> T:
+    """Only its result tells a plain function from one that returns a coroutine, and by then its work is done."""
+    value: object = result
+    return cast(T, await value if inspect.isawaitable(value) else value)
 
 
 def _not_async(result: T) -> T:

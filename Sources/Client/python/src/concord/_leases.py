@@ -73,6 +73,8 @@ class KeptLease(Tenure):
         self.lock: Fence | None = None
         self.confirmed = 0
         self.has_block = False
+        # The program's writes that are under way. The end of the block waits briefly for them.
+        self.writes: set[asyncio.Future[None]] = set()
         self.record_result: Callable[[bool], Awaitable[None]] | None = None
         self.obstacle = ""
         self.ended = threading.Event()
@@ -95,9 +97,17 @@ class KeptLease(Tenure):
             self.lose(f"it was not renewed in time{self.obstacle and ': '}{self.obstacle}")
         return None if self._cause is None else self.error(self._cause)
 
+    def loss(self) -> LeaseLost | None:
+        """Like `failure`, but the orderly end of the block is none."""
+        failure = self.failure()
+        return None if self._cause == _ENDED else failure
+
+    @property
+    def _subject(self) -> str:
+        return f"the lock {self.lock.lock}" if self.lock else f"the lease {self.id}"
+
     def error(self, cause: str) -> LeaseLost:
-        subject = f"the lock {self.lock.lock}" if self.lock else f"the lease {self.id}"
-        return LeaseLost("lease_expired", f"lost {subject}: {cause}")
+        return LeaseLost("lease_expired", f"lost {self._subject}: {cause}")
 
     def lose(self, cause: str, *, is_news: bool = True) -> None:
         """Takes no lock, so that a signal handler may check a lease."""
@@ -129,12 +139,17 @@ class KeptLease(Tenure):
     async def finish(self, succeeded: bool) -> None:
         try:
             self.check()
+            if self.writes:
+                await asyncio.wait(self.writes, timeout=limits.RELEASE_WAIT)
+                self.check()
             if self.record_result:
                 await self.record_result(succeeded)
             self.lose(_ENDED, is_news=False)
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(limits.RELEASE_WAIT):
                     await self._give_up()
+                    return
+            self.cluster.runtime.log(logging.WARNING, "cannot release %s; trying until it expires", self._subject)
         finally:
             self.abandon()
 
@@ -173,23 +188,30 @@ class KeptLease(Tenure):
 
     async def _delete(self) -> ConcordError | None:
         request = Request("DELETE", f"/v1/leases/{self.id}", cluster=self.cluster_id, is_write=True, is_release=True)
-        try:
-            timeout = max(self.ttl, limits.RELEASE_WAIT)
-            await self.cluster.send(request, lambda _: None, timeout=timeout, patience=self.patience)
-        except ConcordError as error:
-            return error
-        return None
+        deadline = now() + max(self.ttl, limits.RELEASE_WAIT)
+        is_in_doubt = False
+        while True:
+            try:
+                return await self.cluster.send(
+                    request, lambda _: None, timeout=deadline - now(), patience=self.patience
+                )
+            except ConcordError as error:
+                is_in_doubt = error.outcome_unknown = is_in_doubt or error.outcome_unknown
+                if not isinstance(error, Unavailable) or now() >= deadline or self.cluster.settings.is_closed:
+                    return error
 
 
 @contextlib.asynccontextmanager
-async def while_alive(leases: Sequence[KeptLease]) -> AsyncIterator[None]:
+async def while_alive(
+    leases: Sequence[KeptLease], failure: Callable[[KeptLease], LeaseLost | None] = KeptLease.failure
+) -> AsyncIterator[None]:
     """Raises LeaseLost before the block or in the middle of it, as soon as one of the leases is lost."""
-    for lease in leases:
-        lease.check()
+    for error in filter(None, map(failure, leases)):
+        raise error
     timeout = asyncio.timeout(None)
 
     def interrupt() -> None:
-        if not timeout.expired():
+        if not timeout.expired() and any(map(failure, leases)):
             timeout.reschedule(0)
 
     try:
@@ -199,7 +221,7 @@ async def while_alive(leases: Sequence[KeptLease]) -> AsyncIterator[None]:
             yield
     except TimeoutError:
         if timeout.expired():
-            raise next(filter(None, (lease.failure() for lease in leases))) from None
+            raise next(filter(None, map(failure, leases))) from None
         raise
     finally:
         for lease in leases:

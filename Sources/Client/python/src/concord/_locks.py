@@ -22,7 +22,7 @@ async def lease(caller: Caller, /, ttl: Duration = 10) -> Lease:
 
     A loss ends the block as it ends that of `lock`.
     """
-    async with while_alive(caller.leases):
+    async with caller.until_lost():
         kept = await caller.session.keeper.grant(seconds(ttl, "ttl", least=0.001))
         caller.own(kept)
     kept.has_block = True
@@ -36,6 +36,9 @@ async def lock(
 
     Writes in the block carry the fencing token. If the lock is lost, calls in the block raise LeaseLost, an asyncio
     task is cancelled, and the end of the block raises LeaseLost. A thread must use `check` or `wait_lost`.
+
+    A task that outlives the block can read, but not write: see `concord.detached`. Under asyncio, start threads with
+    `concord.to_thread`. The token of an enclosing `concord lock` command is sent only if you pass it as `fence`.
 
     `value` is published to `holder`. `ttl` is how long the lock outlasts a crash. After `wait`, this raises
     LockTimeout, or Unavailable in an outage; 0 tries once. Without it, only a cluster that never answers ends the wait.
@@ -71,7 +74,7 @@ class Contender:
 
     async def run(self, attempt: Callable[[KeptLease], Awaitable[T]]) -> T:
         has_reached_cluster = False
-        async with while_alive(self._caller.leases):
+        async with self._caller.until_lost():
             while True:
                 try:
                     kept = await self._caller.session.keeper.grant(self._ttl, self._timeout(self.deadline))

@@ -165,7 +165,7 @@ async def _pause(caller: Caller, duration: float) -> None:
     """Waits for a time of the calendar. It returns sooner if the wait is long or the wall clock jumps."""
     end = now() + min(max(duration, limits.BACKOFF_MIN), limits.CALENDAR_PAUSE_MAX)
     drift = time.time() - now()
-    async with while_alive(caller.leases):
+    async with caller.until_lost():
         while (left := end - now()) > 0 and abs(time.time() - now() - drift) < 1:
             await asyncio.sleep(min(left, 1))
             if caller.core.settings.is_closed:

@@ -7,7 +7,6 @@ from typing import Generic, Self, TypeVar
 
 from ._caller import Caller
 from ._errors import ConcordError, Unavailable, closed
-from ._leases import while_alive
 from ._values import Duration, seconds
 from ._watches import Feed
 
@@ -54,7 +53,7 @@ class _Reader(Generic[T]):
 
     async def _until(self, caller: Caller, is_ready: Callable[[], object], timeout: float | None = None) -> None:
         feed = self._feed
-        async with asyncio.timeout(timeout), while_alive(caller.leases):
+        async with asyncio.timeout(timeout), caller.until_lost():
             while not (is_ready() or feed.failure or feed.is_closed):
                 feed.arrival.clear()
                 await feed.arrival.wait()

@@ -188,7 +188,8 @@ class Schedules(Real):
             pass
 
         self.assertRaisesRegex(concord.ConcordError, "period", self.client.run_once, self.path, print, period="daily")
-        self.assertRaisesRegex(
-            TypeError, "AsyncClient", self.client.run_once, self.path, job, period="month", offset=-60
-        )
+        # Only the second uses up the period, because nothing but its result shows that it is async.
+        for wrong in [job, lambda run: job(run)]:
+            with self.assertRaisesRegex(TypeError, "AsyncClient"):
+                self.client.run_once(self.path, wrong, period="month", offset=-60)
         self.assertEqual(self.results(), ["failed"])

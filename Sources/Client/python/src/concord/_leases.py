@@ -192,9 +192,8 @@ class KeptLease(Tenure):
         is_in_doubt = False
         while True:
             try:
-                return await self.cluster.send(
-                    request, lambda _: None, timeout=deadline - now(), patience=self.patience
-                )
+                await self.cluster.send(request, lambda _: None, timeout=deadline - now(), patience=self.patience)
+                return None
             except ConcordError as error:
                 is_in_doubt = error.outcome_unknown = is_in_doubt or error.outcome_unknown
                 if not isinstance(error, Unavailable) or now() >= deadline or self.cluster.settings.is_closed:

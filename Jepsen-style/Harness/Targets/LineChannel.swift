@@ -30,11 +30,11 @@ final class LineChannel: Sendable {
         let deadline = ContinuousClock.now + time
         return try unread.withLock { unread in
             while true {
-                if let end = unread.firstIndex(of: UInt8(ascii: "\n")) {
+                if let end = unread.prefix(Self.lineBytesMax).firstIndex(of: UInt8(ascii: "\n")) {
                     defer { unread.removeSubrange(...end) }
                     return .line(Array(unread[..<end]))
                 }
-                guard unread.count <= Self.lineBytesMax else { throw RunError("answer is longer than 1 MiB") }
+                guard unread.count < Self.lineBytesMax else { throw RunError("answer is longer than 1 MiB") }
                 var poll = SocketPoll()
                 let index = poll.add(descriptor: output.fileHandleForReading.fileDescriptor, reading: true)
                 poll.wait(milliseconds: Int32(max(0, (deadline - .now) / .milliseconds(1)).rounded(.up)))

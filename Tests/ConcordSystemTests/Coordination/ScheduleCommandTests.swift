@@ -119,10 +119,11 @@ import Testing
         #expect(try call.output() == "1\n1\n")
     }
 
+    /// An attempt has a third of the timeout, and the first one also loads the system's authorities.
     @Test func `a call that fails on TLS names the cause while it waits`() throws {
         let lines = try run(
             """
-            concord lock -e "https${CONCORD_ENDPOINTS#http}" --timeout 1s --cron @daily /job -- true 2>errors &
+            concord lock -e "https${CONCORD_ENDPOINTS#http}" --timeout 6s --cron @daily /job -- true 2>errors &
             until test -s errors; do sleep 0.1; done
             kill $!; wait $!; echo $? $(grep -c 'waiting for the cluster: .*SSL routines' errors)
             """)

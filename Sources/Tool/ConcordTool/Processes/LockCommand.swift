@@ -57,7 +57,7 @@ extension ToolDeclaration {
         ],
         examples: [
             .init("lock /deploy -- ./deploy.sh", "One deployment at a time"),
-            .init("lock --cron '0 7 * * *' --skip-code 0 /report -- ./report.sh", "From cron on many hosts"),
+            .init("lock --cron @daily --skip-code 0 /report -- ./report.sh", "From cron on many hosts"),
             .init("lock --cron @daily --zone Asia/Tokyo --repeat /logs -- ./trim.sh", "In a container, without cron"),
             .init("lock --cron @monthly --retry /bills -- ./bills.sh", "Another host takes over if the run fails"),
             .init("lock --once-per 30s /poll -- ./poll.sh", "At most one start in each half minute"),

@@ -1635,7 +1635,7 @@ paths:
       tags: [locks]
       operationId: finishRun
       summary: Record the result of a run
-      description: The lease must still hold the lock, and releases it afterwards. The same result may be sent again.
+      description: The lease must still hold the lock, and keeps it. Release the lock before you ask for another run, because a result names its run only by the token. The same result may be sent again.
       parameters: *scheduleWriting
       requestBody:
         required: true

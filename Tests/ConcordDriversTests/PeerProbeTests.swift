@@ -29,10 +29,10 @@ import Testing
         #expect(probe.attemptEnded(PeerDisconnectReason(connecting: unreachable)) == .unknown)
     }
 
-    @Test func `a probe retries a bounded number of times`() {
+    @Test func `a peer is gone if a proxy closes every attempt`() {
         var probe = peer
-        for _ in 0..<ServerLimits.probeAttemptsMax { #expect(probe.attemptEnded(.closed) != .unknown) }
-        #expect(probe.attemptEnded(.closed) == .unknown)
+        let outcomes = (0..<6).map { _ in probe.attemptEnded(.closed) }
+        #expect(outcomes == [0, 2, 2, 2, 2].map { .dialAgain(afterMilliseconds: $0) } + [.gone])
     }
 
     /// An exiting process can drop a SYN, and the kernel retransmits it only after a second.

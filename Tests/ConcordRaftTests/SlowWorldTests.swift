@@ -27,6 +27,18 @@ struct SlowWorldTests {
 
     // MARK: Elections
 
+    @Test(arguments: [(0, 10), (60, 60), (200, 125)] as [(UInt64, UInt64)])
+    func `a member with a slow disk gives a longer head start in a fast election`(write: UInt64, headStart: UInt64) {
+        var node = TestNode(1)
+        node.diskIsHeld = true
+        node.receive(message(3, 1, 1, heartbeat()))
+        node.turn(at: write)
+        _ = node.finishWrites()
+        node.turn { $0.leaderConnectionLost(MemberID(3)) }
+        node.receive(message(2, 1, 2, preVoteRequest(0, 0)))
+        #expect(node.role == .follower && node.raft.nextDeadline == node.now + headStart)
+    }
+
     @Test func `a vote that arrives after the candidate has asked for pre-votes again still elects it`() {
         var node = candidate(storing: 0)
         node.passDeadline()

@@ -195,8 +195,8 @@ package struct Raft: Sendable {
         if role == .leader { advanceCommitAsLeader() } else if wasStoringVote, !isStoringVote { voteStored() }
     }
 
-    /// Reports that the leader's process is gone: its connection closed, and a reconnect was refused or reached a
-    /// restarted process.
+    /// Reports that the leader's process is gone: its connection closed, and reconnects were turned away or reached
+    /// a restarted process.
     package mutating func leaderConnectionLost(_ member: MemberID) {
         leaderIsGone(member, .leaderStopped)
     }

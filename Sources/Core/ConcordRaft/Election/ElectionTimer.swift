@@ -122,10 +122,10 @@ struct ElectionTimer: Sendable {
 
     /// Returns whether to let another member campaign first in a fast election. A member yields only once, because the
     /// other member may be unable to win.
-    mutating func yieldsOnce(now: UInt64) -> Bool {
+    mutating func yieldsOnce(for headStart: UInt64, now: UInt64) -> Bool {
         guard now < fastUntil, !hasYielded else { return false }
         hasYielded = true
-        set(now + ElectionTimer.fastRetryMilliseconds)
+        set(now + headStart)
         return true
     }
 

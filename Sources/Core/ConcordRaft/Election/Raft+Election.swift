@@ -178,7 +178,7 @@ extension Raft {
 
     /// Avoids split votes in a fast election, where all members start within milliseconds. A follower lets the
     /// requester go first. Of two pre-candidates, the one with the older log (then the lower id) yields. A member
-    /// yields only once, for 10 ms.
+    /// yields only once.
     private mutating func yieldPreVote(to other: MemberID, _ request: Message.VoteRequest) {
         switch role {
         case .follower: break
@@ -187,7 +187,8 @@ extension Raft {
             guard theirs > (log.lastTerm, log.lastIndex, id) else { return }
         case .candidate, .leader: return
         }
-        if timer.yieldsOnce(now: now) { becomeFollower(of: nil) }
+        let headStart = settings.timeouts.headStart(write: persistence.usualWriteMilliseconds)
+        if timer.yieldsOnce(for: headStart, now: now) { becomeFollower(of: nil) }
     }
 
     mutating func handleVoteRequest(_ candidate: MemberID, _ request: Message.VoteRequest) {

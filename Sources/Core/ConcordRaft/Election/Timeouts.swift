@@ -72,6 +72,12 @@ struct Timeouts {
 
     // MARK: Elections
 
+    /// How long a member that yields in a fast election waits. If the other's pre-vote takes longer, both may campaign.
+    /// That costs four syncs, so a slow disk makes it worth waiting for one.
+    func headStart(write: UInt64) -> UInt64 {
+        max(ElectionTimer.fastRetryMilliseconds, min(write, base / 2))
+    }
+
     /// How long a candidate waits for the votes of those who granted its pre-vote, from when its own is stored.
     ///
     /// They have just shown that they are alive, and another election would need the same disks, so they get twice the

@@ -268,6 +268,7 @@ package final class PeerNetwork {
             case .connected(let peer):
                 unauthenticated.removeAll { $0 === connection }
                 supersede(by: connection, of: peer)
+                cancelProbe(of: peer)
                 redialPeer(peer, now: now)
                 events.append(.connected(peer))
             case .message(let peer, let message):

@@ -66,9 +66,9 @@ package struct PeerProbe: Equatable {
         case .refused: return .gone
         case .closed:
             // An exiting process closes its sockets one by one, so its listener may still accept an attempt and then
-            // reset it.
+            // reset it. A proxy in front of a dead process, such as a container's port or a sidecar, does so for ever.
             closedAttempts += 1
-            guard closedAttempts <= ServerLimits.probeAttemptsMax else { return .unknown }
+            guard closedAttempts <= ServerLimits.probeAttemptsMax else { return .gone }
             return .dialAgain(afterMilliseconds: closedAttempts > 1 ? ServerLimits.probePauseMilliseconds : 0)
         case .unanswered:
             unansweredAttempts += 1
@@ -91,6 +91,11 @@ extension PeerNetwork {
         } else {
             link.nextDial = now
         }
+    }
+
+    /// Ends the probe of a process that has just dialled this member, and so is alive even if it cannot be dialled.
+    func cancelProbe(of peer: PeerIdentity) {
+        for link in links where link.probe?.isGone(answering: peer.id, boot: peer.boot) == false { link.probe = nil }
     }
 
     /// - Returns: whether the probe has scheduled another attempt.

@@ -3,6 +3,7 @@ import ConcordBytes
 import ConcordGateway
 import ConcordHTTP
 import ConcordModel
+import ConcordServiceFiles
 import Testing
 
 /// The decisions of an agent. `Tests/EndToEnd/Health` runs real ones.
@@ -103,6 +104,18 @@ import Testing
     }
 
     // MARK: Checks
+
+    @Test(arguments: [
+        (
+            #"{"Check":{"TTL":"9s","Status":"passing"},"Meta":{"status":"a"}}"#,
+            #"{"Check":{"TTL":"9s"},"Meta":{"status":"a"}}"#
+        ),
+        (#"{"checks":[{"status":"passing","report":true,"ttl":"9s"}]}"#, #"{"checks":[{"report":true,"ttl":"9s"}]}"#),
+        (#"{"checks":[{"status":"passing","report":true}]}"#, #"{"checks":[{"status":"passing","report":true}]}"#),
+    ])
+    func `a restored registration does not vouch for its program`(body: String, restored: String) {
+        #expect(InitialStatuses.removed(from: Array(body.utf8), isCheck: false) == Array(restored.utf8))
+    }
 
     private let key = ServiceInstanceKey(service: [0x61], id: [0x62])
 

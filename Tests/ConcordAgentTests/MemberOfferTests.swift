@@ -108,6 +108,30 @@ import Testing
         #expect(lookUp(awaySince: 0, waitsForChange: true) == ["pause", "pause", "stale"])
     }
 
+    @Test(arguments: [(9, 9), (6, 7), (nil, 7)] as [(UInt8?, UInt8)])
+    mutating func `an answer from long before an outage gives way to a survivor that knows more`(
+        survivor: UInt8?, served: UInt8
+    ) {
+        func answer(_ revision: UInt8) -> ServiceResponse {
+            ServiceResponse(status: 200, headers: Array("Concord-Revision: \(revision)\r\n".utf8), body: [revision])
+        }
+        cache.record(answer(7), for: [1], now: 0)
+        var asksCount = 0
+        for now: UInt64 in [31_000, 45_000] {
+            let request = MemberRequest(method: .get, target: Array("/v1/services".utf8))
+            var lookup = AgentLookup(request, key: [1], waitsForChange: false, now: now)
+            var step = lookup.next(after: nil, awaySince: 30_000, &cache, now: now)
+            if case .ask = step {
+                asksCount += 1
+                let result: AgentCall.Answer = survivor.map { .success(answer($0)) } ?? .failure(.abandoned)
+                step = lookup.next(after: result, awaySince: 30_000, &cache, now: now)
+            }
+            let body: [UInt8]? = if case .end(.success(let end)) = step { end.response.body } else { nil }
+            #expect(body == [served])
+        }
+        #expect(asksCount == 1)
+    }
+
     @Test mutating func `without stale answers, only the cluster is asked`() {
         cache = LookupCache(bytesMax: 10_000, ageMaxMilliseconds: 0)
         #expect(lookUp(awaySince: nil, Self.served) == ["cluster", "200"])

@@ -137,6 +137,8 @@ package struct AgentStanding: Sendable {
     package var isTokenRefused: Bool
     /// Whether the agent has nothing more to say about its departure.
     package var hasDeparted: Bool
+    /// What to tell somebody who finds the machine without a lease.
+    package var whyDetached: String
 }
 
 /// What the parts of the core share during a turn.

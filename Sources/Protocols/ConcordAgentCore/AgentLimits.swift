@@ -36,6 +36,8 @@ package enum AgentLimits {
 
     /// A lookup gets its last answer if no member has answered in this time, which resolvers wait for.
     package static let lookupMilliseconds: UInt64 = 1000
+    /// A last answer that was no older than this when an outage began is not worth the wait for a survivor's.
+    static let recentLookupMilliseconds: UInt64 = 5000
     /// While the cluster is away, a lookup that waits for a change is held this long, so that its caller does not spin.
     package static let heldLookupMilliseconds: UInt64 = 5000
     /// The answers that are kept, and the registrations that are remembered.

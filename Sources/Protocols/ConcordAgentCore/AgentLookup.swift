@@ -1,7 +1,7 @@
 package import ConcordGateway
 
-/// Decides how one lookup is answered: by the cluster, or while that is away by its last answer, or else by a surviving
-/// member. Its owner calls `next` until that ends it.
+/// Decides how one lookup is answered: by the cluster, or while that is away by its last answer or by a surviving
+/// member, whichever knows more. Its owner calls `next` until that ends it.
 package struct AgentLookup: Sendable {
     package typealias Answer = (response: ServiceResponse, isStale: Bool)
 
@@ -44,9 +44,15 @@ package struct AgentLookup: Sendable {
             response.status == 200 || response.number(ofHeader: "X-Consul-Index") != nil
         {
             let age = max(now - min(now, awaySince ?? now), response.number(ofHeader: "X-Consul-Lastcontact") ?? 0)
-            if age < cache.ageMax { return .end(.success((response.stale(ageMilliseconds: age), true))) }
+            let known = cache.last(for: key, now: now)
+            if age < cache.ageMax, response.position >= known?.response.position ?? 0 {
+                if age < known?.ageMilliseconds ?? 0 { cache.record(response, for: key, now: now - min(now, age)) }
+                return .end(.success((response.stale(ageMilliseconds: age), true)))
+            }
         }
-        if cache.ageMax > 0, awaySince != nil || failure != nil, let step = stepInOutage(cache, now: now) {
+        if cache.ageMax > 0, awaySince != nil || failure != nil,
+            let step = stepInOutage(since: awaySince ?? now, &cache, now: now)
+        {
             return step
         }
         if let failure { return .end(failure.map { ($0, false) }) }
@@ -58,13 +64,17 @@ package struct AgentLookup: Sendable {
         return .ask(request, terms)
     }
 
-    private mutating func stepInOutage(_ cache: LookupCache, now: UInt64) -> Step? {
+    private mutating func stepInOutage(since start: UInt64, _ cache: inout LookupCache, now: UInt64) -> Step? {
         if waitsForChange, failure == nil, now < began + AgentLimits.heldLookupMilliseconds { return .pause }
-        if let stale = cache.staleAnswer(for: key, now: now) { return .end(.success(stale)) }
+        let stale = cache.staleAnswer(for: key, now: now)
+        if let stale, hasAskedSurvivors || !cache.takeOutdated(key, outageBegan: start, now: now) {
+            return .end(.success(stale))
+        }
         guard !hasAskedSurvivors else { return nil }
         hasAskedSurvivors = true
         var terms = OfferTerms(isRepeatable: true)
         terms.needsLeader = false
+        if stale != nil { terms.deadline = now + AgentLimits.survivorMilliseconds }
         return .ask(request.allowingStale, terms)
     }
 }

@@ -2,7 +2,14 @@ package import ConcordGateway
 
 /// The last answers to lookups. When it is full, the oldest quarter goes.
 package struct LookupCache: Sendable {
-    private var entries: [[UInt8]: (response: ServiceResponse, answeredAt: UInt64)] = [:]
+    private struct Entry {
+        let response: ServiceResponse
+        let answeredAt: UInt64
+        /// When the cluster or its survivors were last asked.
+        var askedAt: UInt64
+    }
+
+    private var entries: [[UInt8]: Entry] = [:]
     private var bytes = 0
     private let bytesMax: Int
     let ageMax: UInt64
@@ -32,8 +39,17 @@ package struct LookupCache: Sendable {
                 bytes -= LookupCache.size(key, entry.response)
             }
         }
-        entries[key] = (response, now)
+        entries[key] = Entry(response: response, answeredAt: now, askedAt: now)
         bytes += size
+    }
+
+    /// Returns whether an answer was already old when an outage began. Only one lookup in each outage is told so.
+    mutating func takeOutdated(_ key: [UInt8], outageBegan: UInt64, now: UInt64) -> Bool {
+        guard let askedAt = entries[key]?.askedAt, askedAt + AgentLimits.recentLookupMilliseconds < outageBegan else {
+            return false
+        }
+        entries[key]?.askedAt = now
+        return true
     }
 
     package mutating func removeAll() { (entries, bytes) = ([:], 0) }

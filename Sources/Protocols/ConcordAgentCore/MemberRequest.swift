@@ -68,6 +68,9 @@ extension ServiceResponse {
     /// Whether the same request may soon succeed.
     var isTransient: Bool { status >= 500 || status == 408 || status == 429 }
 
+    /// How far the state had come that gave this answer. Only answers to the same lookup can be compared.
+    var position: UInt64 { number(ofHeader: "X-Consul-Index") ?? number(ofHeader: "Concord-Revision") ?? 0 }
+
     /// The status and the text of an error, for the log.
     package var complaint: String { "\(status) \(String(decoding: body.prefix(512), as: UTF8.self))" }
 

@@ -4,6 +4,7 @@ internal import ConcordConsul
 package import ConcordGateway
 package import ConcordHTTP
 internal import ConcordModel
+internal import ConcordServiceFiles
 
 /// A caller's request, with what the agent must know to pass it on.
 package struct PassedRequest: Sendable {
@@ -109,6 +110,8 @@ package struct PassedRequest: Sendable {
         let lines = bare.headers.split(separator: 0x0A)
         bare.headers = lines.filter { !$0.starts(with: "Idempotency-Key:") && !$0.starts(with: "Concord-Client:") }
             .flatMap { Array($0) + [0x0A] }
+        // The program may be dead by the time that its registration is restored.
+        bare.body = InitialStatuses.removed(from: bare.body, isCheck: subject.check != nil)
         return .changed(.registered(RememberedRegistration(subject: subject, request: bare, isAnonymous: isAnonymous)))
     }
 

@@ -12,6 +12,8 @@ package struct FiledServices: Sendable {
         package let line: Int
         package let reason: String
 
+        package var text: String { "\(line == 0 ? file : "\(file), line \(line)"): \(reason)" }
+
         fileprivate init(_ file: String, _ fault: FileFault) {
             self.file = file
             line = fault.line

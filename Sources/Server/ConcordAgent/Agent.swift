@@ -8,6 +8,7 @@ internal import ConcordHTTP
 internal import ConcordLinux
 internal import ConcordModel
 internal import ConcordProbe
+internal import ConcordServiceFiles
 internal import Synchronization
 
 /// The process that stands for one machine. It has no data of its own. See docs/internals/decisions/0055.
@@ -163,17 +164,23 @@ package final class Agent: Sendable {
         ProcessEnvironment.exitNow(code: ServerExit.configuration.rawValue)
     }
 
-    private func reload() {
+    /// - Returns: what is wrong with the service files.
+    @discardableResult private func reload() -> [String] {
         do throws(SystemError) { try readTokens() } catch {
             log.error("agent_token_unusable", [("reason", .text("\(error)"))])
         }
-        do throws(SystemError) { try readFiles() } catch {
+        do throws(SystemError) {
+            return ServiceFolder.examine(try readFiles(), for: configuration).complaints.map(\.text)
+        } catch {
             loop.write(.fileRefused(file: configuration.servicesDirectory ?? "", line: 0, reason: "\(error)"))
+            return ["\(error)"]
         }
     }
 
-    private func readFiles() throws(SystemError) {
-        loop.post(.files(try configuration.servicesDirectory.map(ServiceFolder.read) ?? []))
+    @discardableResult private func readFiles() throws(SystemError) -> [SavedFile] {
+        let files = try configuration.servicesDirectory.map(ServiceFolder.read) ?? []
+        loop.post(.files(files))
+        return files
     }
 
     private func readTokens() throws(SystemError) {
@@ -214,11 +221,18 @@ package final class Agent: Sendable {
         return Problem(.recovering, "the agent has yet to attach its machine to the cluster")
     }
 
-    func note(_ passed: PassedRequest, _ response: ServiceResponse) {
+    /// Does the agent's part of a request that a member has answered, and returns the caller's response.
+    func complete(_ passed: PassedRequest, _ response: ServiceResponse) -> ServiceResponse {
         guard response.status < 300 else {
             if passed.isRegistration { loop.write(.registrationRefused(response.complaint)) }
-            return
+            return response
         }
-        if passed.isReload { reload() } else { loop.post(passed.input(on: loop.standing.header)) }
+        guard passed.isReload else {
+            loop.post(passed.input(on: loop.standing.header))
+            return response
+        }
+        let faults = reload()
+        guard !faults.isEmpty else { return response }
+        return passed.response(to: Problem(.invalidRequest, "not reloaded: " + faults.joined(separator: "; ")))
     }
 }

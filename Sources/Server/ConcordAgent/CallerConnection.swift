@@ -82,8 +82,8 @@ final class CallerConnection {
         if let problem = agent.refusal(of: request, passed) { return passed.response(to: problem) }
         if !isConsul, request.path.equals("/livez") || request.path.equals("/readyz") {
             let isWell = request.path.equals("/livez") || agent.loop.isAttached
-            return isWell
-                ? ServiceResponse(status: 200, headers: [], body: Array("ok\n".utf8)) : passed.response(to: .detached)
+            guard !isWell else { return ServiceResponse(status: 200, headers: [], body: Array("ok\n".utf8)) }
+            return passed.response(to: .detached(agent))
         }
         var onward = passed.onward(anonymousToken: agent.anonymousToken)
         onward.add("Concord-Machine", agent.loop.standing.header.text)
@@ -101,11 +101,9 @@ final class CallerConnection {
             guard passed.concernsAgent else {
                 return try relay(onward, for: request, passed.terms, while: isWanted)
             }
-            let response = try agent.link.call(onward, passed.terms, while: isWanted).get()
-            agent.note(passed, response)
-            return response
+            return agent.complete(passed, try agent.link.call(onward, passed.terms, while: isWanted).get())
         } catch {
-            if passed.guardsLock, !agent.loop.isAttached { return passed.response(to: .detached) }
+            if passed.guardsLock, !agent.loop.isAttached { return passed.response(to: .detached(agent)) }
             if case .unsent = error { return passed.response(to: .noMember(error)) }
             return passed.response(to: onward.isRead ? .noMember(error) : .unknownOutcome(error))
         }
@@ -148,8 +146,7 @@ final class CallerConnection {
 }
 
 extension Problem {
-    fileprivate static let detached = Problem(
-        .noLeader, "the agent cannot renew its machine's lease, so the machine's sessions may end at any moment")
+    fileprivate static func detached(_ agent: Agent) -> Problem { Problem(.noLeader, agent.loop.standing.whyDetached) }
 
     fileprivate static func noMember(_ failure: LinkFailure) -> Problem {
         Problem(

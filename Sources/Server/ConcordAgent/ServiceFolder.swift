@@ -1,4 +1,5 @@
 package import ConcordLinux
+internal import ConcordModel
 package import ConcordServiceFiles
 
 /// The folder of `--services`.
@@ -21,5 +22,16 @@ package enum ServiceFolder {
                 return SavedFile(path: file, unreadable: "\(error)")
             }
         }
+    }
+
+    /// Loads the files as a start would, without asking a member.
+    package static func examine(_ files: [SavedFile], for configuration: AgentConfiguration)
+        -> (FiledServices, complaints: [FiledServices.Complaint])
+    {
+        var view = MachineView(cluster: 0, secret: 0, lease: nil)
+        view.address = configuration.address ?? "127.0.0.1"
+        var filed = FiledServices()
+        let complaints = filed.load(files, machine: Array(configuration.name.utf8), view: view)
+        return (filed, complaints)
     }
 }

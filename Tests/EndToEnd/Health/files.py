@@ -1,5 +1,6 @@
 """Service files in HCL, checks outside their services, `--check`, and an agent that is a container's first process."""
 import json
+import os
 import signal
 import subprocess
 from argparse import Namespace
@@ -56,8 +57,12 @@ def without_starting(machine: Machine, members: list[Member]) -> None:
     equal(outcome(), (0, "valid: machine one, 2 services with 3 checks\n"), "good settings")
     Path("bad.d").mkdir()
     Path("bad.d/a.hcl").write_text('service {\n  name = "a"\n  prot = 1\n}')
+    Path("pipe.d").mkdir()
+    os.mkfifo("pipe.d/a.json")
     mistakes = [("SERVICES", "bad.d", 78, "bad.d/a.hcl, line 3: 'prot'"), ("TTL", "1", 2, "line 6"),
-                ("TOKEN_FILE", "none", 78, "none"), ("TLS_CA", "agent.env", 78, "agent.env")]
+                ("TOKEN_FILE", "none", 78, "none"), ("TLS_CA", "agent.env", 78, "agent.env"),
+                ("SERVICES", "pipe.d", 78, "a.json: no regular file"), ("ADDRESS", "0.0.0.0", 2, "nobody can reach"),
+                ("DNS_LISTEN", "127.0.0.1:8500", 2, "given twice")]
     for setting, value, code, words in mistakes:
         found, text = outcome(**{setting: value})
         check(found == code and words in text, f"{setting}={value}: {found} {text}")

@@ -3,7 +3,6 @@ internal import ConcordAgent
 internal import ConcordCommandLine
 internal import ConcordDrivers
 internal import ConcordLinux
-internal import ConcordModel
 internal import ConcordServiceFiles
 
 /// `concordd agent --check`, which reads what a start would read. It opens no port, asks no member and runs no check.
@@ -21,19 +20,13 @@ enum AgentCheck {
                 throw SystemError(operation: "read a token", text: "'\(path)' \(TokenText.fileRule)")
             }
             if let folder = configuration.servicesDirectory {
-                var view = MachineView(cluster: 0, secret: 0, lease: nil)
-                view.address = configuration.address ?? "127.0.0.1"
-                complaints = filed.load(
-                    try ServiceFolder.read(folder), machine: Array(configuration.name.utf8), view: view)
+                (filed, complaints) = ServiceFolder.examine(try ServiceFolder.read(folder), for: configuration)
             }
         } catch {
             StandardStream.error.write("concordd agent: \(error)\n")
             return .configuration
         }
-        for complaint in complaints {
-            let place = complaint.line == 0 ? complaint.file : "\(complaint.file), line \(complaint.line)"
-            StandardStream.error.write("concordd agent: \(place): \(complaint.reason)\n")
-        }
+        for complaint in complaints { StandardStream.error.write("concordd agent: \(complaint.text)\n") }
         for variable in variables {
             StandardStream.error.write("\(variable.name) has no effect; did you mean \(variable.nearest)?\n")
         }

@@ -125,6 +125,9 @@ extension ServerFlags {
         var configuration = AgentConfiguration(name: name, members: members, zone: arguments[agentDomain])
         configuration.id = arguments[agentID]
         configuration.address = arguments[agentAddress]
+        if let address = configuration.address, address.allSatisfy("0.:".contains) {
+            throw refusal("nobody can reach \(address): leave --address out, or give the one that others use")
+        }
         for entry in arguments[agentMetadata] ?? [] {
             let name = entry.prefix { $0 != "=" }
             configuration.metadata[String(name)] = String(entry.dropFirst(name.count + 1))

@@ -64,15 +64,29 @@ import Testing
 
     private var cache = LookupCache(bytesMax: 10_000, ageMaxMilliseconds: 60_000)
 
+    /// - Parameter survivor: the member that answers the search for one.
+    private func members(awaySince: UInt64?, survivor: String? = nil) -> MemberRoster<String> {
+        var roster = MemberRoster(["a", "b", "c"], random: 1)
+        guard let now = awaySince else { return roster }
+        for (terms, alive) in [(OfferTerms(isRepeatable: true), nil), (.ofSurvivors, survivor)] {
+            var offer = MemberOffer(terms, to: roster)
+            while case .ask(let member, _) = offer.next(in: &roster, now: now) {
+                offer.note(member == alive ? Self.served : .failure(.unsent("down")), in: &roster, now: now)
+            }
+        }
+        return roster
+    }
+
     /// Returns the steps of a lookup that begins at the time 0. Each takes 3 s.
-    private mutating func lookUp(awaySince: UInt64?, waitsForChange: Bool = false, _ results: AgentCall.Answer...)
+    private mutating func lookUp(awaySince: UInt64?, wait: UInt64? = nil, _ results: AgentCall.Answer...)
         -> [String]
     {
         let request = MemberRequest(method: .get, target: Array("/v1/services".utf8))
-        var lookup = AgentLookup(request, key: [1], waitsForChange: waitsForChange, now: 0)
+        var lookup = AgentLookup(request, key: [1], wait: wait, now: 0)
+        let roster = members(awaySince: awaySince)
         var (rest, seen, result) = (results[...], [String](), AgentCall.Answer?.none)
         while seen.count < 9 {
-            switch lookup.next(after: result.take(), awaySince: awaySince, &cache, now: 3000 * UInt64(seen.count)) {
+            switch lookup.next(after: result.take(), roster, &cache, now: 3000 * UInt64(seen.count)) {
             case .pause: seen.append("pause")
             case .ask(let asked, _):
                 seen.append(asked.target == request.target ? "cluster" : "survivor")
@@ -92,9 +106,9 @@ import Testing
 
     @Test mutating func `a survivor gets the time for a stale answer although a renewal has given up on it`() throws {
         let request = MemberRequest(method: .get, target: Array("/v1/services".utf8))
-        var lookup = AgentLookup(request, key: [1], waitsForChange: false, now: 0)
+        var lookup = AgentLookup(request, key: [1], wait: nil, now: 0)
         var terms: OfferTerms?
-        if case .ask(_, let asked) = lookup.next(after: nil, awaySince: 0, &cache, now: 5) { terms = asked }
+        if case .ask(_, let asked) = lookup.next(after: nil, members(awaySince: 0), &cache, now: 5) { terms = asked }
         var waiting = MemberOffer(try #require(terms), to: roster)
         _ = waiting.next(in: &roster, now: 5)
         offer(isRepeatable: true, .failure(.abandoned))
@@ -105,7 +119,8 @@ import Testing
         #expect(lookUp(awaySince: nil, Self.served) == ["cluster", "200"])
         #expect(lookUp(awaySince: nil, .failure(.abandoned)) == ["cluster", "stale"])
         #expect(lookUp(awaySince: 0) == ["stale"])
-        #expect(lookUp(awaySince: 0, waitsForChange: true) == ["pause", "pause", "stale"])
+        #expect(lookUp(awaySince: 0, wait: .max) == ["pause", "pause", "stale"])
+        #expect(lookUp(awaySince: 0, wait: 1000) == ["pause", "stale"])
     }
 
     @Test(arguments: [(9, 9), (6, 7), (nil, 7)] as [(UInt8?, UInt8)])
@@ -117,24 +132,26 @@ import Testing
         }
         cache.record(answer(7), for: [1], now: 0)
         var asksCount = 0
+        let roster = members(awaySince: 30_000, survivor: survivor == nil ? nil : "a")
         for now: UInt64 in [31_000, 45_000] {
             let request = MemberRequest(method: .get, target: Array("/v1/services".utf8))
-            var lookup = AgentLookup(request, key: [1], waitsForChange: false, now: now)
-            var step = lookup.next(after: nil, awaySince: 30_000, &cache, now: now)
-            if case .ask = step {
+            var lookup = AgentLookup(request, key: [1], wait: nil, now: now)
+            var step = lookup.next(after: nil, roster, &cache, now: now)
+            if case .ask(_, let terms) = step, let survivor {
+                var (offer, members) = (MemberOffer(terms, to: roster), roster)
+                guard case .ask("a", _) = offer.next(in: &members, now: now) else { break }
                 asksCount += 1
-                let result: AgentCall.Answer = survivor.map { .success(answer($0)) } ?? .failure(.abandoned)
-                step = lookup.next(after: result, awaySince: 30_000, &cache, now: now)
+                step = lookup.next(after: .success(answer(survivor)), roster, &cache, now: now)
             }
             let body: [UInt8]? = if case .end(.success(let end)) = step { end.response.body } else { nil }
             #expect(body == [served])
         }
-        #expect(asksCount == 1)
+        #expect(asksCount == (survivor == nil ? 0 : 1))
     }
 
     @Test mutating func `without stale answers, only the cluster is asked`() {
         cache = LookupCache(bytesMax: 10_000, ageMaxMilliseconds: 0)
         #expect(lookUp(awaySince: nil, Self.served) == ["cluster", "200"])
-        #expect(lookUp(awaySince: 0, waitsForChange: true, Self.leaderless) == ["cluster", "500"])
+        #expect(lookUp(awaySince: 0, wait: .max, Self.leaderless) == ["cluster", "500"])
     }
 }

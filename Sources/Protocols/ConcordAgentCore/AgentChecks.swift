@@ -102,6 +102,15 @@ package struct AgentChecks {
         checks[id]?.streak.add(finding)
     }
 
+    /// The worst status of each instance that does not pass, whether or not the cluster has learned of it.
+    var troubles: [ServiceInstanceKey: CheckStatus] {
+        let found = checks.values.compactMap { check -> (ServiceInstanceKey, CheckStatus)? in
+            let status = check.streak.change(from: check.status, check.schedule)?.status ?? check.status
+            return status.map { (check.name.instance, $0) }
+        }
+        return Dictionary(found.filter { $1 != .passing }, uniquingKeysWith: max)
+    }
+
     /// The changes that the cluster has yet to learn of.
     package var reports: [MachineReport] {
         sorted.compactMap { _, check in

@@ -35,7 +35,11 @@ package struct AgentCore {
         keeper = MachineKeeper(seed: seed)
     }
 
-    package var standing: AgentStanding { keeper.standing(desk.settings) }
+    package var standing: AgentStanding {
+        var standing = keeper.standing(desk.settings)
+        standing.troubles = reconciler.checks.troubles
+        return standing
+    }
 
     package mutating func step(_ input: AgentInput, now: UInt64) {
         desk.now = now
@@ -139,6 +143,9 @@ package struct AgentStanding: Sendable {
     package var hasDeparted: Bool
     /// What to tell somebody who finds the machine without a lease.
     package var whyDetached: String
+    package var hasLeft: Bool
+    /// The instances with a check that the agent has last found not to pass, and their worst statuses.
+    var troubles: [ServiceInstanceKey: CheckStatus] = [:]
 }
 
 /// What the parts of the core share during a turn.

@@ -14,25 +14,27 @@ package struct AgentLookup: Sendable {
 
     private let request: MemberRequest
     private let key: [UInt8]
-    private let waitsForChange: Bool
+    private let wait: UInt64?
     private let began: UInt64
     private var hasAskedSurvivors = false
     private var isAskingCluster = false
     /// What the cluster has said instead of an answer.
     private var failure: AgentCall.Answer?
 
-    /// - Parameter waitsForChange: whether the member may rightly take long.
-    package init(_ request: MemberRequest, key: [UInt8], waitsForChange: Bool, now: UInt64) {
+    /// - Parameter wait: for how many milliseconds the lookup waits for a change, if it does.
+    package init(_ request: MemberRequest, key: [UInt8], wait: UInt64?, now: UInt64) {
         self.request = request
         self.key = key
-        self.waitsForChange = waitsForChange
+        self.wait = wait
         began = now
     }
 
     /// - Parameter result: that of the previous step, if it was `ask`.
     package mutating func next(
-        after result: AgentCall.Answer?, awaySince: UInt64?, _ cache: inout LookupCache, now: UInt64
+        after result: AgentCall.Answer?, _ roster: MemberRoster<some Hashable & Sendable>, _ cache: inout LookupCache,
+        now: UInt64
     ) -> Step {
+        let awaySince = roster.awaySince
         if let result, isAskingCluster {
             isAskingCluster = false
             if case .success(let response) = result, !response.lacksLeader {
@@ -45,35 +47,36 @@ package struct AgentLookup: Sendable {
         {
             let age = max(now - min(now, awaySince ?? now), response.number(ofHeader: "X-Consul-Lastcontact") ?? 0)
             let known = cache.last(for: key, now: now)
+            defer { cache.noteCompared(key, now: now) }
             if age < cache.ageMax, response.position >= known?.response.position ?? 0 {
                 if age < known?.ageMilliseconds ?? 0 { cache.record(response, for: key, now: now - min(now, age)) }
                 return .end(.success((response.stale(ageMilliseconds: age), true)))
             }
         }
         if cache.ageMax > 0, awaySince != nil || failure != nil,
-            let step = stepInOutage(since: awaySince ?? now, &cache, now: now)
+            let step = stepInOutage(roster, cache, now: now)
         {
             return step
         }
         if let failure { return .end(failure.map { ($0, false) }) }
         let isKnown = cache.last(for: key, now: now) != nil
         var terms = OfferTerms(isRepeatable: true)
-        if isKnown, !waitsForChange { terms.deadline = began + AgentLimits.lookupMilliseconds }
+        if isKnown, wait == nil { terms.deadline = began + AgentLimits.lookupMilliseconds }
         terms.endsWhenAway = isKnown || awaySince == nil
         isAskingCluster = true
         return .ask(request, terms)
     }
 
-    private mutating func stepInOutage(since start: UInt64, _ cache: inout LookupCache, now: UInt64) -> Step? {
-        if waitsForChange, failure == nil, now < began + AgentLimits.heldLookupMilliseconds { return .pause }
+    private mutating func stepInOutage(
+        _ roster: MemberRoster<some Hashable & Sendable>, _ cache: LookupCache, now: UInt64
+    ) -> Step? {
+        if let wait, failure == nil, now < began + min(wait, AgentLimits.heldLookupMilliseconds) { return .pause }
         let stale = cache.staleAnswer(for: key, now: now)
-        if let stale, hasAskedSurvivors || !cache.takeOutdated(key, outageBegan: start, now: now) {
-            return .end(.success(stale))
-        }
+        let mayImprove = roster.survivor != nil && cache.isOutdated(key, outageBegan: roster.awaySince ?? now)
+        if let stale, hasAskedSurvivors || !mayImprove { return .end(.success(stale)) }
         guard !hasAskedSurvivors else { return nil }
         hasAskedSurvivors = true
-        var terms = OfferTerms(isRepeatable: true)
-        terms.needsLeader = false
+        var terms = OfferTerms.ofSurvivors
         if stale != nil { terms.deadline = now + AgentLimits.survivorMilliseconds }
         return .ask(request.allowingStale, terms)
     }

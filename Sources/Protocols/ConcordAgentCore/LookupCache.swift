@@ -5,8 +5,8 @@ package struct LookupCache: Sendable {
     private struct Entry {
         let response: ServiceResponse
         let answeredAt: UInt64
-        /// When the cluster or its survivors were last asked.
-        var askedAt: UInt64
+        /// When a member last answered this lookup, even if it knew less.
+        var comparedAt: UInt64
     }
 
     private var entries: [[UInt8]: Entry] = [:]
@@ -39,18 +39,16 @@ package struct LookupCache: Sendable {
                 bytes -= LookupCache.size(key, entry.response)
             }
         }
-        entries[key] = Entry(response: response, answeredAt: now, askedAt: now)
+        entries[key] = Entry(response: response, answeredAt: now, comparedAt: now)
         bytes += size
     }
 
-    /// Returns whether an answer was already old when an outage began. Only one lookup in each outage is told so.
-    mutating func takeOutdated(_ key: [UInt8], outageBegan: UInt64, now: UInt64) -> Bool {
-        guard let askedAt = entries[key]?.askedAt, askedAt + AgentLimits.recentLookupMilliseconds < outageBegan else {
-            return false
-        }
-        entries[key]?.askedAt = now
-        return true
+    /// Whether an answer was already old when an outage began, and no survivor has had its say since.
+    func isOutdated(_ key: [UInt8], outageBegan: UInt64) -> Bool {
+        entries[key].map { $0.comparedAt + AgentLimits.recentLookupMilliseconds < outageBegan } ?? false
     }
+
+    mutating func noteCompared(_ key: [UInt8], now: UInt64) { entries[key]?.comparedAt = now }
 
     package mutating func removeAll() { (entries, bytes) = ([:], 0) }
 

@@ -57,14 +57,15 @@ struct MachineKeeper {
         if refusal == 409 { header.claim.secret = 0 }
         return AgentStanding(
             header: header, safeUntil: safeUntil, datacenter: attachment?.view.datacenter,
-            isTokenRefused: refusal == 401 || refusal == 403, hasDeparted: hasDeparted, whyDetached: whyDetached)
+            isTokenRefused: refusal == 401 || refusal == 403, hasDeparted: hasDeparted, whyDetached: whyDetached,
+            hasLeft: departure?.kind == .left)
     }
 
     private var whyDetached: String {
         if departure?.kind == .left { return "the machine has left the cluster; restart the agent to join again" }
         switch refusal {
         case 401, 403: return "the members refuse the agent's token; its log says why"
-        case 409: return "another machine has this name; the agent's log says which"
+        case 409: return "another machine or an earlier boot still has this name"
         case .some: return "the members refuse to attach the machine; the agent's log says why"
         case nil: return "the agent cannot renew its machine's lease, so the machine's sessions may end at any moment"
         }

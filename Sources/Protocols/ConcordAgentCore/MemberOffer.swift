@@ -17,6 +17,13 @@ package struct OfferTerms: Sendable {
         self.isRepeatable = isRepeatable
         self.patience = patience
     }
+
+    /// For a request that a member answers from its own state.
+    package static var ofSurvivors: OfferTerms {
+        var terms = OfferTerms(isRepeatable: true, patience: AgentLimits.connectMilliseconds)
+        terms.needsLeader = false
+        return terms
+    }
 }
 
 /// Offers one request to one member after the other, until one serves it. Its owner calls `next`, asks that member, and
@@ -36,7 +43,7 @@ package struct MemberOffer<Member: Hashable & Sendable>: Sendable {
 
     package init(_ terms: OfferTerms, to roster: MemberRoster<Member>) {
         self.terms = terms
-        untried = roster.membersInTurn
+        untried = terms.needsLeader ? roster.membersInTurn : roster.survivorFirst
     }
 
     package mutating func next(in roster: inout MemberRoster<Member>, now: UInt64) -> Step {
@@ -68,6 +75,7 @@ package struct MemberOffer<Member: Hashable & Sendable>: Sendable {
     @discardableResult
     package mutating func note(_ result: AgentCall.Answer, in roster: inout MemberRoster<Member>, now: UInt64) -> Bool {
         guard let (member, askedAt) = asked else { preconditionFailure("no member has been asked") }
+        if case .failure = result, !terms.needsLeader { roster.forgetSurvivor(member) }
         switch result {
         case .success(let response):
             answer = result

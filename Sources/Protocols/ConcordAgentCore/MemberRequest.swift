@@ -18,6 +18,8 @@ package struct MemberRequest: Sendable {
         self.body = body
     }
 
+    package static var signOfLife: MemberRequest { MemberRequest(method: .get, target: Array("/livez".utf8)) }
+
     package var isRead: Bool { method == .get || method == .head }
 
     package mutating func add(_ name: String, _ value: some Sequence<UInt8>) {

@@ -5,6 +5,9 @@ package struct MemberRoster<Member: Hashable & Sendable>: Sendable {
     /// Set while no member could serve the last request that was offered to all of them.
     package private(set) var awaySince: UInt64?
 
+    /// During an outage, the member that has last answered from its own state.
+    package private(set) var survivor: Member?
+
     private let configured: [Member]
     private let home: Member
     /// The configured members, followed by those that the cluster has named.
@@ -46,6 +49,15 @@ package struct MemberRoster<Member: Hashable & Sendable>: Sendable {
 
     // MARK: What offers find out
 
+    /// Whether to offer `MemberRequest.signOfLife`, so that lookups need not wait for dead members.
+    package var needsSurvivor: Bool { awaySince != nil && survivor == nil }
+
+    var survivorFirst: ArraySlice<Member> {
+        survivor.map { first in [first] + membersInTurn.filter { $0 != first } } ?? membersInTurn
+    }
+
+    mutating func forgetSurvivor(_ member: Member) { if survivor == member { survivor = nil } }
+
     var membersInTurn: ArraySlice<Member> {
         let first = members.firstIndex(of: current) ?? 0
         return members[first...] + members[..<first]
@@ -61,6 +73,7 @@ package struct MemberRoster<Member: Hashable & Sendable>: Sendable {
 
     mutating func noteAnswer(of member: Member, askedAt: UInt64, showsLeader: Bool) {
         if showsLeader { awaySince = nil }
+        survivor = awaySince == nil ? nil : member
         if silentAt[current] ?? 0 >= askedAt { current = member }
     }
 

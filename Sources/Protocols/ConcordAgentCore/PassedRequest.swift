@@ -51,6 +51,22 @@ package struct PassedRequest: Sendable {
         }
     }
 
+    /// For how many milliseconds it waits for a change, if it does. The member judges a time that is not understood here.
+    package var wait: UInt64? {
+        guard waitsForChange else { return nil }
+        let stated = parameters.first { $0.name.equals("wait") }.flatMap {
+            DurationText.milliseconds($0.whole.dropFirst(5))
+        }
+        return stated == 0 ? .max : stated ?? .max
+    }
+
+    /// Takes the agent's own findings into a stale answer about the health of its services.
+    package func corrected(_ stale: ServiceResponse, by standing: AgentStanding) -> ServiceResponse {
+        guard isConsul else { return stale }
+        return LocalVerdict(path: request.path, statuses: standing.troubles, on: standing.header)?.applied(to: stale)
+            ?? stale
+    }
+
     /// Whether a lock's holder may rely on this request to tell it that its session is in danger.
     package var guardsLock: Bool {
         isConsul && request.method == .get && isBelow("/v1/kv/", "/v1/session/") && waitsForChange

@@ -17,6 +17,7 @@ struct Reconciler {
         case report([MachineReport], checked: [ServiceInstanceKey])
         case register(ServiceFile.Service)
         case restore
+        case repair(RestoreRepairs.Repair)
         case deregister(ServiceInstanceKey)
     }
 
@@ -33,6 +34,7 @@ struct Reconciler {
 
     private var files = WantedFiles()
     private var remembered = RememberedRegistrations()
+    private var repairs = RestoreRepairs()
     /// What the cluster has lost while the machine was away.
     private var lost: [RegistrationSubject] = []
     /// Those that met a limit, which wait for the next refresh so that they hold nothing back.
@@ -50,7 +52,9 @@ struct Reconciler {
 
     mutating func note(_ change: CallerChange) {
         switch change {
-        case .registered(let registration): remembered.add(registration)
+        case .registered(let registration):
+            remembered.add(registration)
+            repairs.spare(registration.subject)
         case .removed(let instance): remembered.remove(instance)
         case .other: break
         }
@@ -63,7 +67,8 @@ struct Reconciler {
         if current.number != attachment?.number {
             if let old = attachment?.view.address { remembered.move(from: old, to: current.view.address) }
             hasOnlyMoved =
-                current.lease == attachment?.lease && current.view.address != attachment?.view.address
+                current.lease == attachment?.lease && current.view.cluster == attachment?.view.cluster
+                && current.view.address != attachment?.view.address
                 && view?.instances.contains(where: \.isSilent) == false
             attachment = current
             view = nil
@@ -95,6 +100,7 @@ struct Reconciler {
             let request = MemberRequest(method: .put, target: service.target, body: service.body)
             return (.register(service), forFile(request, token: service.token))
         }
+        if let repair = repairs.next { return (.repair(repair), forFile(repair.request, token: nil)) }
         while let subject = lost.first {
             guard let registration = remembered[subject] else {
                 lost.removeFirst()
@@ -159,9 +165,14 @@ struct Reconciler {
         case .restore:
             let subject = lost.removeFirst()
             isStale = true
-            guard !isDone else { return }
-            desk.notify(.registrationRefused(response.complaint))
+            guard !isDone else { return remembered.restored(subject) }
+            let name = String(decoding: subject.id, as: UTF8.self)
+            desk.notify(.registrationRefused("\(name) could not be restored with its token: \(response.complaint)"))
             if response.isTransient { postponed.append(subject) } else { remembered.forget(subject) }
+        case .repair(let repair):
+            isStale = true
+            repairs.finish(repair)
+            if !isDone, response.status != 404 { desk.notify(.refused(response.complaint)) }
         case .deregister(let key):
             guard isDone || response.status == 404 else {
                 return desk.notify(.deregistrationRefused(response.complaint))
@@ -184,6 +195,7 @@ struct Reconciler {
         let wasAway = exchange(&view, with: read)?.instances.contains(where: \.isSilent) ?? !hasOnlyMoved
         if refreshAt <= desk.now || wasAway { refreshAt = desk.now + AgentLimits.refreshMilliseconds }
         desk.effects.members = read.members
+        if repairs.compare(read, remembered) { remembered.outdateAll() }
         if wasAway {
             lost = remembered.missing(from: read).filter { !postponed.contains($0) }
         } else if lost.isEmpty, postponed.isEmpty, !isStale {

@@ -14,12 +14,14 @@ package struct RememberedRegistration: Sendable {
     var request: MemberRequest
     /// Whether it is repeated with the token that anonymous callers have then.
     let isAnonymous: Bool
+    /// Whether the cluster may have an earlier version of it.
+    var isOutdated = false
 
     fileprivate var bytes: Int { request.target.count + request.headers.count + request.body.count }
 
     fileprivate func exists(in instances: [[UInt8]: [MachineView.Instance]]) -> Bool {
         instances[subject.id, default: []].contains { instance in
-            (subject.service ?? instance.key.service) == instance.key.service
+            subject.names(instance.key)
                 && subject.check.map { name in instance.checks.contains { $0.definition.name == name } } ?? true
         }
     }
@@ -65,9 +67,17 @@ struct RememberedRegistrations {
 
     subscript(subject: RegistrationSubject) -> RememberedRegistration? { all.first { $0.subject == subject } }
 
+    func has(_ key: ServiceInstanceKey) -> Bool { all.contains { $0.subject.names(key) } }
+
+    mutating func outdateAll() { for position in all.indices { all[position].isOutdated = true } }
+
+    mutating func restored(_ subject: RegistrationSubject) {
+        for position in all.indices where all[position].subject == subject { all[position].isOutdated = false }
+    }
+
     func missing(from view: MachineView) -> [RegistrationSubject] {
         let instances = Dictionary(grouping: view.instances, by: \.key.id)
-        return all.filter { !$0.exists(in: instances) }.map(\.subject)
+        return all.filter { $0.isOutdated || !$0.exists(in: instances) }.map(\.subject)
     }
 
     /// Forgets what has been removed while the machine was attached.

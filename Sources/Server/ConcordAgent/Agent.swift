@@ -81,6 +81,12 @@ package final class Agent: Sendable {
         }
         let pause = try Wakeup()
         try spawn("watch") { [self] in watch(pausingOn: pause) }
+        try spawn("survivors") { [link] in
+            while true {
+                link.findSurvivor()
+                _ = pause.wait(milliseconds: Int32(AgentLimits.watchMilliseconds))
+            }
+        }
         try serve(native, consul, dnsPort, dns)
         for host in configuration.otherHosts {
             let ports = try [native, consul, dnsPort].map { port throws(SystemError) in try port?.repeated(on: host) }

@@ -86,7 +86,7 @@ final class AgentDNS: Sendable {
         request.add(token: agent.anonymousToken)
         request.add("Concord-Machine", agent.loop.standing.header.text)
         let deadline = SystemClock.monotonicMilliseconds() + 2 * AgentLimits.connectMilliseconds
-        return try? agent.lookups.answer(request, key: query.target, waitsForChange: false) {
+        return try? agent.lookups.answer(request, key: query.target, wait: nil) {
             SystemClock.monotonicMilliseconds() < deadline
         }
     }

@@ -81,7 +81,7 @@ final class CallerConnection {
         let passed = PassedRequest(request, isConsul: isConsul)
         if let problem = agent.refusal(of: request, passed) { return passed.response(to: problem) }
         if !isConsul, request.path.equals("/livez") || request.path.equals("/readyz") {
-            let isWell = request.path.equals("/livez") || agent.loop.isAttached
+            let isWell = request.path.equals("/livez") || agent.loop.isAttached && !agent.loop.standing.hasLeft
             guard !isWell else { return ServiceResponse(status: 200, headers: [], body: Array("ok\n".utf8)) }
             return passed.response(to: .detached(agent))
         }
@@ -94,9 +94,9 @@ final class CallerConnection {
         }
         do throws(LinkFailure) {
             if passed.isLookup {
-                return try agent.lookups.answer(
-                    onward, key: passed.cacheKey, waitsForChange: passed.waitsForChange, while: isWanted
-                ).response
+                let (response, isStale) = try agent.lookups.answer(
+                    onward, key: passed.cacheKey, wait: passed.wait, while: isWanted)
+                return isStale ? passed.corrected(response, by: agent.loop.standing) : response
             }
             guard passed.concernsAgent else {
                 return try relay(onward, for: request, passed.terms, while: isWanted)

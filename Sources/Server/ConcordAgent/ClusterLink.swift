@@ -23,6 +23,8 @@ final class ClusterLink: Sendable {
 
     var awaySince: UInt64? { roster.withLock { $0.awaySince } }
 
+    var members: MemberRoster<MemberURL> { roster.withLock { $0 } }
+
     var current: MemberURL { roster.withLock { $0.current } }
 
     /// Tokens never leave TLS, so an agent that was given only https URLs takes no others.
@@ -42,6 +44,8 @@ final class ClusterLink: Sendable {
         }
         roster.withLock { $0.noteHome(isReady: head?.status == 200, now: began) }
     }
+
+    func findSurvivor() { if members.needsSurvivor { _ = call(.signOfLife, .ofSurvivors) } }
 
     // MARK: Requests
 

@@ -15,14 +15,14 @@ final class Lookups: Sendable {
 
     private var now: UInt64 { SystemClock.boottimeMilliseconds() }
 
-    func answer(_ request: MemberRequest, key: [UInt8], waitsForChange: Bool, while isWanted: @escaping () -> Bool)
+    func answer(_ request: MemberRequest, key: [UInt8], wait: UInt64?, while isWanted: @escaping () -> Bool)
         throws(LinkFailure) -> AgentLookup.Answer
     {
-        var lookup = AgentLookup(request, key: key, waitsForChange: waitsForChange, now: now)
+        var lookup = AgentLookup(request, key: key, wait: wait, now: now)
         var result: AgentCall.Answer?
         while true {
-            let (previous, awaySince) = (result.take(), link.awaySince)
-            switch cache.withLock({ lookup.next(after: previous, awaySince: awaySince, &$0, now: now) }) {
+            let (previous, roster) = (result.take(), link.members)
+            switch cache.withLock({ lookup.next(after: previous, roster, &$0, now: now) }) {
             case .pause:
                 guard isWanted(), let pause = try? Wakeup() else { throw .abandoned }
                 _ = pause.wait(milliseconds: Int32(AgentLimits.pollMilliseconds))

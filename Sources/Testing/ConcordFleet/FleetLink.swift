@@ -7,6 +7,7 @@ final class FleetLink {
     private let machine: FleetMachine
     private let cluster: FleetCluster
     private var roster: MemberRoster<Int>
+    private var isFindingSurvivor = false
     private var cache = LookupCache(bytesMax: AgentLimits.cachedBytesMax, ageMaxMilliseconds: 3_600_000)
 
     /// The system's keep-alives end a connection whose other end has vanished.
@@ -82,8 +83,14 @@ final class FleetLink {
 
     // MARK: Lookups
 
+    func findSurvivor() {
+        guard roster.needsSurvivor, !isFindingSurvivor else { return }
+        isFindingSurvivor = true
+        call(.signOfLife, .ofSurvivors) { [self] _ in isFindingSurvivor = false }
+    }
+
     func lookUp(_ request: MemberRequest, then finish: @escaping (Result<AgentLookup.Answer, LinkFailure>) -> Void) {
-        proceed(AgentLookup(request, key: request.target, waitsForChange: false, now: cluster.now), after: nil, finish)
+        proceed(AgentLookup(request, key: request.target, wait: nil, now: cluster.now), after: nil, finish)
     }
 
     private func proceed(
@@ -91,7 +98,7 @@ final class FleetLink {
         _ finish: @escaping (Result<AgentLookup.Answer, LinkFailure>) -> Void
     ) {
         var lookup = lookup
-        switch lookup.next(after: result, awaySince: roster.awaySince, &cache, now: cluster.now) {
+        switch lookup.next(after: result, roster, &cache, now: cluster.now) {
         case .pause:
             cluster.after(
                 AgentLimits.pollMilliseconds, machine.inProcess { [self] in proceed(lookup, after: nil, finish) })

@@ -141,6 +141,7 @@ final class FleetMachine {
                 try step(.address(known, isLocal: known == address), .tokens(own: fleet.agentToken, lent: nil))
             }
             if cluster.now < core?.standing.safeUntil ?? 0 { link?.returnHome() }
+            link?.findSurvivor()
             watch()
         }
         cluster.after(AgentLimits.watchMilliseconds, look)

@@ -1,6 +1,6 @@
 package import ConcordAPI
 import ConcordBytes
-import ConcordModel
+package import ConcordModel
 
 /// The instance or the check that a request to an agent registers.
 package struct RegistrationSubject: Equatable, Sendable {
@@ -41,6 +41,8 @@ extension RegistrationSubject {
         guard path.starts(with: prefix), let target = try? ConsulTarget(path: path, query: []) else { return nil }
         self.init(id: Array(target.path.dropFirst(prefix.count)).asInstanceID(on: machine.claim.name))
     }
+
+    package func names(_ key: ServiceInstanceKey) -> Bool { id == key.id && service ?? key.service == key.service }
 
     private init(id: [UInt8]) { self.id = id }
 }

@@ -61,7 +61,8 @@ extension Problem {
                 (.limitExceeded, "a cluster has at most \(HealthLimits.probedChecksMax) tcp, http and grpc checks")
             case .ttlChecksLimit:
                 (.limitExceeded, "a cluster has at most \(HealthLimits.ttlChecksMax) checks with a ttl")
-            case .machineIsTaken: (.conflict, "a machine of this name is alive at another address")
+            case .machineIsTaken:
+                (.conflict, "a machine of this name is alive at another address, or from another boot")
             case .instanceIsForeign:
                 (.conflict, "an agent changes only its own machine's instances; send this request to a member")
             case .machineIsSilent: (.recovering, "the agent has yet to attach its machine to the cluster")

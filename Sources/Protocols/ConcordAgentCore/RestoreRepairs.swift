@@ -1,0 +1,49 @@
+import ConcordAPI
+import ConcordConsul
+import ConcordHTTP
+import ConcordModel
+import ConcordServiceFiles
+
+/// Takes back what a restore from a backup has revived on the machine: instances that have been removed since, and the
+/// statuses of checks with a TTL.
+struct RestoreRepairs {
+    struct Repair: Equatable {
+        let instance: ServiceInstanceKey
+        /// The check that must fail until its next report; `nil` if the instance must go.
+        let check: String?
+
+        var request: MemberRequest {
+            guard let check else { return MemberRequest(method: .delete, target: instance.path + "?lease=none".utf8) }
+            let report = ReportRequest(status: CheckStatus.failing.name, reason: "the cluster has been restored")
+            return MemberRequest(
+                method: .put, target: instance.path + "/checks/\(check)".utf8, body: JSONDocument.encode(report))
+        }
+    }
+
+    private var known: (cluster: UInt128, instances: Set<ServiceInstanceKey>)?
+    private var due: [Repair] = []
+
+    var next: Repair? { due.first }
+
+    /// - Returns: whether the view is the first of another cluster.
+    mutating func compare(_ view: MachineView, _ remembered: RememberedRegistrations) -> Bool {
+        defer { known = (view.cluster, Set(view.instances.map(\.key))) }
+        guard let known, known.cluster != view.cluster else { return false }
+        due = view.instances.flatMap { instance -> [Repair] in
+            guard instance.isFromFile || known.instances.contains(instance.key) || remembered.has(instance.key) else {
+                return [Repair(instance: instance.key, check: nil)]
+            }
+            return instance.checks.filter { $0.definition.ttlMilliseconds != nil }.map {
+                Repair(instance: instance.key, check: $0.definition.name)
+            }
+        }
+        return true
+    }
+
+    mutating func finish(_ repair: Repair) { due.removeAll { $0 == repair } }
+
+    /// A program has registered the instance again, so it must stay.
+    mutating func spare(_ subject: RegistrationSubject) {
+        due.removeAll { $0.check == nil && subject.names($0.instance) }
+    }
+}

@@ -66,6 +66,8 @@ def restore(machine: Machine, members: Sequence[Member]) -> None:
     shutil.rmtree(first.name)
     run(PROGRAMS / "concordd", "restore", "--from", "backup", "--data", first.name, "--name", first.name,
         "--advertise-peer", first.peer)
+    listed = first.flags.index("--cluster")
+    del first.flags[listed:listed + 2]
     first.start()
 
     def ports() -> list[list[int]]:

@@ -43,4 +43,7 @@ package enum AgentLimits {
     /// The answers that are kept, and the registrations that are remembered.
     package static let cachedBytesMax = 16 << 20
     package static let rememberedBytesMax = 8 << 20
+    /// The removals that are remembered for a restore of the cluster, and the size of each.
+    static let removalsMax = 1000
+    static let removalBytesMax = 2048
 }

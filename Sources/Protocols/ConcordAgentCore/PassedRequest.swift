@@ -117,18 +117,24 @@ package struct PassedRequest: Sendable {
         guard isRegistration else {
             guard isConsul || request.method == .delete else { return .changed(.other) }
             let subject = RegistrationSubject(removedAt: request.path, isConsul: isConsul, on: machine)
-            return .changed(subject.map(CallerChange.removed) ?? .other)
+            let removal = subject.map { RememberedRemoval(subject: $0, request: repetition, isAnonymous: isAnonymous) }
+            return .changed(removal.map(CallerChange.removed) ?? .other)
         }
         guard let subject = RegistrationSubject(path: request.path, body: request.body, isConsul: isConsul, on: machine)
         else { return .changed(.other) }
-        // With its retry id, a repetition would only get the first answer again.
+        var bare = repetition
+        // The program may be dead by the time that its registration is restored.
+        bare.body = InitialStatuses.removed(from: bare.body, isCheck: subject.check != nil)
+        return .changed(.registered(RememberedRegistration(subject: subject, request: bare, isAnonymous: isAnonymous)))
+    }
+
+    /// With its retry id, a repetition would only get the first answer again.
+    private var repetition: MemberRequest {
         var bare = onward(anonymousToken: nil)
         let lines = bare.headers.split(separator: 0x0A)
         bare.headers = lines.filter { !$0.starts(with: "Idempotency-Key:") && !$0.starts(with: "Concord-Client:") }
             .flatMap { Array($0) + [0x0A] }
-        // The program may be dead by the time that its registration is restored.
-        bare.body = InitialStatuses.removed(from: bare.body, isCheck: subject.check != nil)
-        return .changed(.registered(RememberedRegistration(subject: subject, request: bare, isAnonymous: isAnonymous)))
+        return bare
     }
 
     /// The request for a member, still without `Concord-Machine`.

@@ -55,7 +55,9 @@ struct Reconciler {
         case .registered(let registration):
             remembered.add(registration)
             repairs.spare(registration.subject)
-        case .removed(let instance): remembered.remove(instance)
+        case .removed(let removal):
+            remembered.remove(removal.subject)
+            repairs.note(removal)
         case .other: break
         }
         isStale = true
@@ -89,6 +91,12 @@ struct Reconciler {
             request.add("Concord-Machine", attachment.header(desk.settings, isFromFile: true).text)
             return request
         }
+        func forCaller(_ request: MemberRequest, isAnonymous: Bool) -> MemberRequest {
+            var request = request
+            if isAnonymous { request.add(token: desk.lentToken) }
+            request.add("Concord-Machine", attachment.header(desk.settings).text)
+            return request
+        }
         guard let view, desk.now < refreshAt else {
             lost += exchange(&postponed, with: [])
             return read(desk)
@@ -100,16 +108,23 @@ struct Reconciler {
             let request = MemberRequest(method: .put, target: service.target, body: service.body)
             return (.register(service), forFile(request, token: service.token))
         }
-        if let repair = repairs.next { return (.repair(repair), forFile(repair.request, token: nil)) }
+        if let repair = repairs.next {
+            if let removal = repairs.removal(for: repair) {
+                return (.repair(repair), forCaller(removal.request, isAnonymous: removal.isAnonymous))
+            }
+            guard let registration = remembered.registration(of: repair.instance) else {
+                return (.repair(repair), forFile(repair.request, token: files.token(of: repair.instance)))
+            }
+            var request = repair.request
+            request.add(credentialsOf: registration.request)
+            return (.repair(repair), forCaller(request, isAnonymous: registration.isAnonymous))
+        }
         while let subject = lost.first {
             guard let registration = remembered[subject] else {
                 lost.removeFirst()
                 continue
             }
-            var request = registration.request
-            if registration.isAnonymous { request.add(token: desk.lentToken) }
-            request.add("Concord-Machine", attachment.header(desk.settings).text)
-            return (.restore, request)
+            return (.restore, forCaller(registration.request, isAnonymous: registration.isAnonymous))
         }
         guard !isStale else { return read(desk) }
         if let (key, token) = files.takeSurplus() {
@@ -172,7 +187,9 @@ struct Reconciler {
         case .repair(let repair):
             isStale = true
             repairs.finish(repair)
-            if !isDone, response.status != 404 { desk.notify(.refused(response.complaint)) }
+            guard !isDone, response.status != 404 else { return }
+            let path = String(decoding: repair.instance.path, as: UTF8.self)
+            desk.notify(.deregistrationRefused("\(path) stays as it was in the backup: \(response.complaint)"))
         case .deregister(let key):
             guard isDone || response.status == 404 else {
                 return desk.notify(.deregistrationRefused(response.complaint))

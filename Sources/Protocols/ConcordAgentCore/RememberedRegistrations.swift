@@ -1,10 +1,10 @@
-package import ConcordConsul
+internal import ConcordConsul
 internal import ConcordModel
 
 /// What a caller has done to the machine's services through the agent.
 package enum CallerChange: Sendable {
     case registered(RememberedRegistration)
-    case removed(RegistrationSubject)
+    case removed(RememberedRemoval)
     case other
 }
 
@@ -25,6 +25,13 @@ package struct RememberedRegistration: Sendable {
                 && subject.check.map { name in instance.checks.contains { $0.definition.name == name } } ?? true
         }
     }
+}
+
+/// A removal that has succeeded, with its caller's token.
+package struct RememberedRemoval: Sendable {
+    let subject: RegistrationSubject
+    let request: MemberRequest
+    let isAnonymous: Bool
 }
 
 /// What the agent registers again when it returns, because the cluster may have removed it meanwhile. It is kept in
@@ -67,7 +74,7 @@ struct RememberedRegistrations {
 
     subscript(subject: RegistrationSubject) -> RememberedRegistration? { all.first { $0.subject == subject } }
 
-    func has(_ key: ServiceInstanceKey) -> Bool { all.contains { $0.subject.names(key) } }
+    func registration(of key: ServiceInstanceKey) -> RememberedRegistration? { all.first { $0.subject.names(key) } }
 
     mutating func outdateAll() { for position in all.indices { all[position].isOutdated = true } }
 

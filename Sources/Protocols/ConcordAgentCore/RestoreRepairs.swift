@@ -22,6 +22,8 @@ struct RestoreRepairs {
 
     private var known: (cluster: UInt128, instances: Set<ServiceInstanceKey>)?
     private var due: [Repair] = []
+    /// The latest ones. The agent's own token need not have the right to repeat them.
+    private var removals: [RememberedRemoval] = []
 
     var next: Repair? { due.first }
 
@@ -30,7 +32,10 @@ struct RestoreRepairs {
         defer { known = (view.cluster, Set(view.instances.map(\.key))) }
         guard let known, known.cluster != view.cluster else { return false }
         due = view.instances.flatMap { instance -> [Repair] in
-            guard instance.isFromFile || known.instances.contains(instance.key) || remembered.has(instance.key) else {
+            guard
+                instance.isFromFile || known.instances.contains(instance.key)
+                    || remembered.registration(of: instance.key) != nil
+            else {
                 return [Repair(instance: instance.key, check: nil)]
             }
             return instance.checks.filter { $0.definition.ttlMilliseconds != nil }.map {
@@ -38,6 +43,18 @@ struct RestoreRepairs {
             }
         }
         return true
+    }
+
+    mutating func note(_ removal: RememberedRemoval) {
+        guard removal.request.target.count + removal.request.headers.count <= AgentLimits.removalBytesMax,
+            removal.request.body.isEmpty
+        else { return }
+        removals.removeAll { $0.subject == removal.subject }
+        removals = removals.suffix(AgentLimits.removalsMax - 1) + [removal]
+    }
+
+    func removal(for repair: Repair) -> RememberedRemoval? {
+        repair.check == nil ? removals.last { $0.subject.names(repair.instance) } : nil
     }
 
     mutating func finish(_ repair: Repair) { due.removeAll { $0 == repair } }

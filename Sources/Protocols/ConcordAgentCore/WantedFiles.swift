@@ -12,8 +12,10 @@ struct WantedFiles {
     private var owed: [ServiceInstanceKey: UInt64] = [:]
     /// The names of each service's checks, as the cluster showed them after the registration.
     private var checkNames: [ServiceInstanceKey: Set<String>] = [:]
-    /// The services that this run has had, with their own tokens.
-    private var everFiled: [ServiceInstanceKey: String?] = [:]
+    /// The services that this run has had, and has not deregistered.
+    private var everFiled: Set<ServiceInstanceKey> = []
+    /// They outlast their files, because a restore of the cluster may bring a service back.
+    private var tokens: [ServiceInstanceKey: String] = [:]
     /// The instances of the latest view that no file has any more.
     private var surplus: [ServiceInstanceKey] = []
 
@@ -48,12 +50,13 @@ struct WantedFiles {
         wanted = Set(filed.services.map(\.key))
         owed = Dictionary(uniqueKeysWithValues: wanted.map { ($0, 0) })
         checkNames = [:]
-        for service in filed.services { everFiled[service.key] = .some(service.token) }
+        everFiled.formUnion(wanted)
+        for service in filed.services { tokens[service.key] = service.token }
     }
 
     /// Returns false for an instance from a file that is known to be gone.
     func allows(_ instance: MachineView.Instance) -> Bool {
-        !instance.isFromFile || wanted.contains(instance.key) || !filed.isComplete && everFiled[instance.key] == nil
+        !instance.isFromFile || wanted.contains(instance.key) || !filed.isComplete && !everFiled.contains(instance.key)
     }
 
     // MARK: Registrations
@@ -78,8 +81,10 @@ struct WantedFiles {
     }
 
     mutating func takeSurplus() -> (key: ServiceInstanceKey, token: String?)? {
-        surplus.popLast().map { ($0, everFiled[$0].flatMap { $0 }) }
+        surplus.popLast().map { ($0, tokens[$0]) }
     }
 
-    mutating func deregistered(_ key: ServiceInstanceKey) { everFiled[key] = nil }
+    mutating func deregistered(_ key: ServiceInstanceKey) { everFiled.remove(key) }
+
+    func token(of key: ServiceInstanceKey) -> String? { tokens[key] }
 }

@@ -153,6 +153,7 @@ package final class Agent: Sendable {
             do throws(SystemError) { try readTokens() } catch {
                 loop.warnSparingly("agent_token_unreadable", "\(error)")
             }
+            link.rereadCertificates()
             let hasTried = standing.datacenter != nil || now > began + AgentLimits.complaintMilliseconds
             if standing.isTokenRefused, hasTried { restartIfTokenIsCopy() }
             if loop.isAttached { link.returnHome() }

@@ -82,8 +82,11 @@ final class CallerConnection {
         if let problem = agent.refusal(of: request, passed) { return passed.response(to: problem) }
         if !isConsul, request.path.equals("/livez") || request.path.equals("/readyz") {
             let isWell = request.path.equals("/livez") || agent.loop.isAttached && !agent.loop.standing.hasLeft
-            guard !isWell else { return ServiceResponse(status: 200, headers: [], body: Array("ok\n".utf8)) }
-            return passed.response(to: .detached(agent))
+            guard isWell else { return passed.response(to: .detached(agent)) }
+            let standing = agent.loop.standing
+            let address = standing.datacenter == nil ? "unknown" : standing.header.address
+            return ServiceResponse(
+                status: 200, headers: Array("Concord-Address: \(address)\r\n".utf8), body: Array("ok\n".utf8))
         }
         var onward = passed.onward(anonymousToken: agent.anonymousToken)
         onward.add("Concord-Machine", agent.loop.standing.header.text)

@@ -102,9 +102,12 @@ final class ClusterLink: Sendable {
     /// Connections from an address that the machine has lost would only time out.
     func dropConnections() { spares.withLock { $0 = [] } }
 
+    /// A connection that has shown a replaced certificate takes no further request.
+    func rereadCertificates() { _ = tls?.refreshed() }
+
     private func connect(to member: MemberURL, within timeout: UInt64) throws(LinkFailure) -> MemberConnection {
         while let spare = takeSpare(to: member) {
-            if spare.isReusable { return spare }
+            if spare.isReusable, spare.tls == nil || spare.tls === tls?.current { return spare }
         }
         do throws(SystemError) {
             return try MemberConnection(

@@ -7,6 +7,7 @@ internal import ConcordLinux
 /// A connection to a member, which one thread at a time uses for one request at a time.
 final class MemberConnection: @unchecked Sendable {
     let member: MemberURL
+    let tls: TLSContext?
     private let stream: BlockingStream
     private let scratch = ScratchBuffer(count: 16 << 10)
     private var input = ByteQueue()
@@ -25,6 +26,7 @@ final class MemberConnection: @unchecked Sendable {
         try stream.socket.setKeepAlive(
             idleSeconds: 10, intervalSeconds: 2, probesMax: 3, userTimeoutMilliseconds: 16_000)
         self.member = member
+        self.tls = tls
         self.stream = stream
     }
 

@@ -18,7 +18,7 @@ package struct Tool: Sendable {
     /// `nil` unless the command lasts, and the user has named no endpoints.
     private(set) var otherMembers: OtherMembers?
     /// The transport without the token.
-    private let network: any ConcordTransport
+    let network: any ConcordTransport
 
     /// Runs one command line.
     /// - Parameters:

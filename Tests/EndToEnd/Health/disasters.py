@@ -14,6 +14,7 @@ WEB = {"Name": "web", "Port": 8000, "Check": {"HTTP": "http://127.0.0.1:8000/", 
 
 def main(_: Namespace) -> None:
     members = secure_cluster()
+    members[0].concord("role", "set", "agent", "--allow", "services:admin:/@machines/,leases:write")
     one, two = Machine("one", 10, members).start(), Machine("two", 11, members).start()
     server = one.serve(8000)
     two.serve(8000)

@@ -5,7 +5,7 @@ import time
 from argparse import Namespace
 from collections.abc import Sequence
 
-from launcher import Member, Process, check, run, until
+from launcher import PROGRAMS, Member, Process, check, run, until
 from machines import CONSUL, NATIVE, Answer, Machine, secure_cluster
 from support import Service, Watch, becomes, equal, needs_dig, stays
 
@@ -53,6 +53,11 @@ def own_address(machine: Machine) -> None:
     equal(machine.ask("GET", f"{NATIVE}/v1/machines?limt=1").status, 400, "a misspelt parameter")
     reply = machine.ask("PUT", f"{NATIVE}/v1/machines/x?adress=a", caller="admin")
     equal((reply.status, json.loads(reply.text)["code"]), (400, "invalid_request"), "the same on a route of agents")
+    machine.serve(8001, "0.0.0.0")
+    wrapped = Process("register", [*machine.wrapper, PROGRAMS / "concord", "--endpoints", NATIVE, "--token-file",
+                                   "app.token", "service", "register", "wrapped", "--port", 8001, "--", "sleep", 600])
+    becomes(lambda: machine.addresses("wrapped.concord"), [machine.host], "the address of a wrapped command")
+    wrapped.signal(signal.SIGTERM)
     print("an instance has its own address in every API")
 
 

@@ -95,8 +95,15 @@ def certificate(members: Sequence[Member]) -> None:
     for method, url in [("POST", f"{NATIVE}/v3/kv/put"), ("PUT", f"{NATIVE}/v1/kv/a")]:
         answer = machine.ask(method, url, {"key": "YQ==", "value": "YQ=="}, None)
         check(answer.status in (400, 401, 403), f"{url} without credentials got {answer}")
-    machine.stop()
     print("an agent's certificate serves its own files, and none of its callers")
+    run("concord", "tls", "client", "pki", "heir")
+    member.concord("token", "create", "heir", "--role", "robot", "--certificate", "heir")
+    for name in ("client.crt", "client.key"):
+        Path(f"pki/clients/heir/{name}").replace(f"pki/clients/robot/{name}")
+    member.concord("token", "revoke", "robot")
+    until(lambda: len(machine.events("machine_attached")) > 1, "the agent attaches with its new certificate")
+    machine.stop()
+    print("a replaced certificate is used without a restart")
 
 
 def name_server(member: Member) -> None:

@@ -8,7 +8,9 @@ extension ToolDeclaration {
         required: "port", short: "p", environment: "PORT", .port(), help: "The port that the instance listens on.")
     static let address = OptionalFlag(
         "address", .text.named("ADDRESS"),
-        help: "The address to advertise. Defaults to the local address used to reach the cluster.")
+        help:
+            "The address to advertise. Defaults to that of the agent's machine, or the local address used to reach the cluster."
+    )
     static let instanceID = OptionalFlag(
         "id", .text.named("ID"), help: "The instance id, unique within the service. Defaults to ADDRESS:PORT.")
     static let tags = OptionalFlag("tag", .list(of: .text.named("TAG")), help: "Tags for filtering instances.")
@@ -55,7 +57,7 @@ extension Tool {
     /// - Returns: the exit code of this process.
     func register(_ words: [String]) async throws(ConcordError) -> Int32 {
         let service = parsed[ToolDeclaration.serviceName]
-        let checks = try localChecks(of: try instance())
+        let checks = try localChecks(of: try await instance())
         let nothing =
             words.isEmpty && checks.isEmpty ? "give a command after '--', or a check such as --check-tcp" : nil
         if let mistake = nothing ?? mistakeInChecks(hasCommands: parsed[ToolDeclaration.checkCommand] != nil) {
@@ -88,7 +90,7 @@ extension Tool {
         }
         defer { observer.cancel() }
         do {
-            var next = try instance()
+            var next = try await instance()
             while true {
                 let listed = next
                 let moved: ServiceInstance? = try await client.withRegistration(
@@ -100,7 +102,9 @@ extension Tool {
                     return await withTaskCancellationHandler {
                         while await process.wait() == nil {
                             // The address lookup fails while the network is down, so try again on the next wake-up.
-                            if let seen = try? instance(), seen.address != listed.address { return seen }
+                            if let seen = try? await instance(after: listed), seen.address != listed.address {
+                                return seen
+                            }
                         }
                         return nil
                     } onCancel: {
@@ -129,7 +133,7 @@ extension Tool {
         }
         defer { observer.cancel() }
         let work = Task {
-            var next: ServiceInstance? = try instance()
+            var next: ServiceInstance? = try await instance()
             while let listed = next, signals.interruption == nil {
                 next = try await client.withRegistration(
                     of: listed, as: service, checks: try localChecks(of: listed),
@@ -137,7 +141,7 @@ extension Tool {
                     waitsForPort: false, notify: { note($0) }
                 ) {
                     for await _ in lookups {
-                        if let seen = try? instance(), seen.address != listed.address { return seen }
+                        if let seen = try? await instance(after: listed), seen.address != listed.address { return seen }
                     }
                     return nil
                 }
@@ -157,9 +161,19 @@ extension Tool {
 
     private static let addressLookupInterval = Duration.seconds(5)
 
-    private func instance() throws(ConcordError) -> ServiceInstance {
-        let address = if let given = parsed[ToolDeclaration.address] { given } else { try localAddress() }
-        return try instance(at: address)
+    private func instance(after listed: ServiceInstance? = nil) async throws(ConcordError) -> ServiceInstance {
+        if let given = parsed[ToolDeclaration.address] { return try instance(at: given) }
+        let (local, endpoint) = try route()
+        guard local == "::1" || local.hasPrefix("127."), endpoint.scheme == "http" else {
+            return try instance(at: local)
+        }
+        // An agent names the address at which others reach this machine. While it restarts, the last one stays.
+        let request = TransportRequest(method: "GET", target: "/livez")
+        guard let reply = try? await network.send(request, to: endpoint, timeout: .seconds(1)) else {
+            return try instance(at: listed?.address ?? local)
+        }
+        guard let named = reply.header("Concord-Address") else { return try instance(at: local) }
+        return try instance(at: named == "unknown" ? listed?.address ?? local : named)
     }
 
     /// Returns the instance that the flags describe.
@@ -174,9 +188,11 @@ extension Tool {
     }
 
     /// Returns the local address that routes to the first routable endpoint.
-    private func localAddress() throws(ConcordError) -> String {
+    private func route() throws(ConcordError) -> (local: String, to: ConcordEndpoint) {
         for endpoint in client.endpoints {
-            if let address = CommandCalls.localAddress(towards: endpoint.host, endpoint.port) { return address }
+            if let address = CommandCalls.localAddress(towards: endpoint.host, endpoint.port) {
+                return (address, endpoint)
+            }
         }
         throw ConcordError(.unreachable, detail: "this machine has no route to the cluster; specify --address")
     }

@@ -3752,6 +3752,11 @@ components:
       properties:
         overwrite: {type: boolean, description: "Replaces existing nodes, instead of failing. The root always exists."}
         nodes: {type: array, maxItems: 1000, items: {$ref: "#/components/schemas/ImportedNode"}}
+        min_revision:
+          type: integer
+          minimum: 0
+          maximum: 281474976710656
+          description: Raises the cluster's revision to at least this. It needs empty `nodes`, the right `cluster:admin` and feature level 6.
     ImportedNode:
       type: object
       description: A node needs `value` or `value_base64`. Its numbers are 0 by default.

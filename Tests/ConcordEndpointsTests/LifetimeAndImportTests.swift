@@ -66,6 +66,16 @@ import Testing
         #expect(asked?.retry == .key([UInt8(ascii: "k")]))
     }
 
+    @Test func `an import without nodes can raise the revision`() {
+        let asked = api.ask("POST /v1/import", body: #"{"nodes":[],"min_revision":281474976710656}"#)
+        #expect(asked?.operation == .zooKeeper(.raiseRevision(Revision(1 << 48))))
+        for body in [
+            #"{"nodes":[],"min_revision":281474976710657}"#, #"{"nodes":[{"path":"/a","value":""}],"min_revision":1}"#,
+        ] {
+            #expect(api.answer("POST /v1/import", body: body)?.status == 400)
+        }
+    }
+
     @Test func `an invalid import is refused with the place and the cause`() {
         func acl(_ scheme: String, _ id: String) -> String {
             #""acl":[{"scheme":"\#(scheme)","id":"\#(id)","permissions":1}]"#

@@ -76,7 +76,9 @@ import Testing
         ] + health + EtcdGoldenTests.operations + ConsulGoldenTests.operations + MachineGoldenTests.operations
         + MachineGoldenTests.operationsOfOwners + [
             MachineGoldenTests.attachmentWithMetadata, ("prolong leases", .lease(.prolong([LeaseID(258)]))),
-        ] + ScheduleGoldenTests.operations + CapacityGoldenTests.operations + [("undo", undo)]
+        ] + ScheduleGoldenTests.operations + CapacityGoldenTests.operations + [
+            ("undo", undo), ("raise the revision", .zooKeeper(.raiseRevision(Revision(0x1_0000_0002)))),
+        ]
 
     static let registration: InstanceRegistration = {
         func probed(_ name: String, _ kind: Probe.Kind, _ tls: Probe.TLS? = nil) -> CheckDefinition {

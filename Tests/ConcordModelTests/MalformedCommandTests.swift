@@ -34,6 +34,7 @@ import Testing
         Wrong(name: "condition none, spelled out", bytes: "04 09000000 0800 02000000 2f61 00", error: .invalid),
         Wrong(name: "condition 4", bytes: "04 09000000 0800 02000000 2f61 04", error: .invalid),
         Wrong(name: "kind 31", bytes: "1f 04000000 0000 0200", error: .invalid),
+        Wrong(name: "a revision beyond 2⁴⁸", bytes: "18 0a000000 0000 0100000000000100", error: .invalid),
         Wrong(name: "kind 63", bytes: "3f 04000000 0000 0200", error: .invalid),
         Wrong(name: "a plain registration without a lease", bytes: "28 04000000 0200 0000", error: .invalid),
         Wrong(name: "1001 health changes", bytes: "39 06000000 0000 e9030000", error: .tooLong),

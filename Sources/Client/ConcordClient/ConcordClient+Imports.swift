@@ -12,7 +12,15 @@ extension ConcordClient {
             if index > 0 { body.append(UInt8(ascii: ",")) }
             body += node
         }
-        body += "]}".utf8
+        try await postImport(body + "]}".utf8)
+    }
+
+    /// Raises the cluster's revision to at least this one.
+    package func raiseRevision(to revision: UInt64) async throws(ConcordError) {
+        try await postImport([UInt8](#"{"nodes":[],"min_revision":\#(revision)}"#.utf8))
+    }
+
+    private func postImport(_ body: [UInt8]) async throws(ConcordError) {
         let call = RequestExecutor.Call(
             request: .json("POST", "/v1/import", body), isWrite: true, needsNewerBuild: true)
         _ = try await executor.run(call).decodeAfterWrite(ImportDocument.self)

@@ -74,7 +74,7 @@ extension ZooKeeperFrontEnd {
         case .openSession: name = "openSession"
         case .closeSession: name = "closeSession"
         // A session that cannot be resumed in time ends, so this goes first like a renewal.
-        case .resumeSession, .write, .importNodes: cost = nil
+        case .resumeSession, .write, .importNodes, .raiseRevision: cost = nil
         }
         let records = gateway.isAuditing ? name.map { [AuditedStep(entry: auditEntry($0, [], connection))] } : nil
         submit(operation, of: connection, count: 1, cost: cost, records ?? [])

@@ -71,6 +71,21 @@ import Testing
     }
 
     /// Turns access control on, and opens a session with a token that has `rights`.
+    @Test mutating func `the revision is raised only from level 6, only upwards, and only with cluster:admin`() throws {
+        let raise = Operation.zooKeeper(.raiseRevision(Revision(1 << 40)))
+        #expect(raise.featureLevel == 6)
+        client.send(.raiseFeatureLevel(6))
+        client.run(.create("/old"))
+        signIn(with: [Right(.kv, .admin), Right(.cluster, .write)])
+        #expect(client.send(raise).code == .forbidden && client.revision < 10)
+        client.principal = .local
+        client.send(raise)
+        client.send(.zooKeeper(.raiseRevision(Revision(5))))
+        try client.reload()
+        client.importNodes(ImportedNode("/new"))
+        #expect(client["/new"]?.stat.createRevision == 1 << 40 + 1 && client["/old"] != nil)
+    }
+
     private mutating func signIn(with rights: [Right]) {
         let (name, digest) = (Array("app".utf8), ZNodeClient.digest)
         client.principal = .local

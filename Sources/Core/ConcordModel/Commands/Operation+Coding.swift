@@ -74,7 +74,7 @@ extension Operation {
         case 48:
             _ = try Operation.readFlags(&reader, known: 0)
             self = .expireNodes
-        case 49...53: self = .zooKeeper(try ZooKeeperOperation(kind: kind, decoding: &reader))
+        case 24, 49...53: self = .zooKeeper(try ZooKeeperOperation(kind: kind, decoding: &reader))
         case 59...62: self = .lock(.schedule(try ScheduleOperation(kind: kind, decoding: &reader)))
         case 64...71: self = .access(try AccessOperation(kind: kind, decoding: &reader))
         case 80...86: self = .etcd(try EtcdOperation(kind: kind, decoding: &reader))

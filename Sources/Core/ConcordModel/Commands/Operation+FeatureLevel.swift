@@ -23,6 +23,7 @@ extension Operation {
         case .service(.registerWithHealth), .service(.report), .service(.changeHealth),
             .service(.setDraining(_, nil, _, _)), .service(.deregister(_, nil, _)):
             HealthLimits.featureLevel
+        case .zooKeeper(.raiseRevision): ZNodeLimits.raiseFeatureLevel
         case .zooKeeper(let operation):
             operation.stepsCount > ModelLimits.stepsPerCommandMax ? ZNodeLimits.extensionsFeatureLevel : 3
         case .etcd: EtcdLimits.featureLevel

@@ -4,6 +4,10 @@ package enum ZNodeLimits {
     /// The feature level from which a multi may have more than `ModelLimits.stepsPerCommandMax` steps, clients have
     /// `x509` and `sasl` identities, a session ends with its token, and the storage quota does not refuse a session.
     package static let extensionsFeatureLevel: UInt16 = 4
+    /// The feature level from which an import can raise the revision.
+    package static let raiseFeatureLevel: UInt16 = 6
+    /// The highest revision that it can ask for, which keeps later ones exact in JSON. It is ZooKeeper's epoch 65,536.
+    package static let raisedRevisionMax = EtcdLimits.admittedRevisionMax
     /// The steps of one multi. ZooKeeper's default packet of 1 MiB holds at most 55,188.
     package static let stepsPerMultiMax = 65_536
     /// The encoded size of an ACL, which every version of its node carries. It holds about 80 digest entries.

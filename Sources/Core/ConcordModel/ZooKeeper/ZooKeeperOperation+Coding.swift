@@ -10,6 +10,7 @@ extension ZooKeeperOperation {
         case .closeSession: 51
         case .write: 52
         case .importNodes: 53
+        case .raiseRevision: 24
         }
     }
 
@@ -30,6 +31,7 @@ extension ZooKeeperOperation {
             writer.write(overwrites)
             writer.write(UInt32(nodes.count))
             for node in nodes { node.encode(into: &writer) }
+        case .raiseRevision(let revision): writer.write(revision.rawValue)
         }
     }
 
@@ -52,6 +54,10 @@ extension ZooKeeperOperation {
                 nodes.append(try ImportedNode(decoding: &reader))
             }
             self = .importNodes(nodes, overwrites: overwrites)
+        case 24:
+            let revision = try reader.readUInt64()
+            guard revision <= ZNodeLimits.raisedRevisionMax else { throw .invalid }
+            self = .raiseRevision(Revision(revision))
         default: throw .invalid
         }
     }

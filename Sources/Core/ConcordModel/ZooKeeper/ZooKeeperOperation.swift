@@ -8,11 +8,13 @@ package enum ZooKeeperOperation: Equatable, Sendable {
     case write(SessionWrite)
     /// Writes all the nodes in one revision, or none. Without `overwrites`, an existing node refuses the command.
     case importNodes([ImportedNode], overwrites: Bool)
+    /// Raises the revision to at least this one, so that the zxids of imported nodes do not fall.
+    case raiseRevision(Revision)
 
     /// The number of nodes that the operation names.
     package var stepsCount: Int {
         switch self {
-        case .openSession, .resumeSession, .closeSession: 0
+        case .openSession, .resumeSession, .closeSession, .raiseRevision: 0
         case .write(let write): write.requests.reduce(0) { $0 + $1.count }
         case .importNodes(let nodes, _): nodes.count
         }
@@ -28,7 +30,7 @@ package enum ZooKeeperOperation: Equatable, Sendable {
         switch self {
         case .importNodes: true
         // Without a session, a client could not delete anything.
-        case .openSession, .resumeSession, .closeSession: false
+        case .openSession, .resumeSession, .closeSession, .raiseRevision: false
         case .write(let write): write.requests.joined().contains(where: \.needsDiskSpace)
         }
     }

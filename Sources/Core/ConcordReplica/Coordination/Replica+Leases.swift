@@ -97,7 +97,7 @@ extension Replica {
         switch operation {
         case .openSession(let ttlMilliseconds, _): leasesChanged(.grant(ttlMilliseconds: ttlMilliseconds), outcome)
         case .closeSession(let attachment): leasesChanged(.revoke(attachment.session), outcome)
-        case .resumeSession, .write, .importNodes: break
+        case .resumeSession, .write, .importNodes, .raiseRevision: break
         }
     }
 

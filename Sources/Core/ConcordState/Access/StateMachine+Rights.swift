@@ -118,6 +118,7 @@ extension StateMachine {
         case .zooKeeper(.resumeSession(let session, _)): missing(toUse: session, caller)
         // Only the session's connection knows its attachment. Each request of a write is checked when it runs.
         case .zooKeeper(.closeSession), .zooKeeper(.write): nil
+        case .zooKeeper(.raiseRevision): missing(Right(.cluster, .admin), caller)
         case .zooKeeper(.importNodes(let nodes, _)):
             nodes.isEmpty
                 ? missing(Right(.kv, .admin), caller)

@@ -128,6 +128,7 @@ extension ZooKeeperOperation {
         case .openSession: visit(.lease(nil))
         case .resumeSession(let session, _): visit(.lease(session))
         case .closeSession(let attachment): visit(.wholeLease(attachment.session))
+        case .raiseRevision: break
         case .importNodes(let nodes, _):
             for node in nodes { visit(.node(node.key, valueBytes: node.value?.count ?? 0)) }
         case .write(let write):

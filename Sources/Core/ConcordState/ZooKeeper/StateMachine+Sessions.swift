@@ -34,6 +34,9 @@ extension StateMachine {
             outcome.details = .znodes(results)
             return outcome
         case .importNodes(let nodes, let overwrites): return perform(importOf: nodes, overwrites, command)
+        case .raiseRevision(let least):
+            revision = max(revision, least)
+            return outcome(.nodesImported, number: 0)
         }
     }
 

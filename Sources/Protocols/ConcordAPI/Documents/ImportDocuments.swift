@@ -16,9 +16,12 @@ package struct ParsedImport: Sendable {
 
     package private(set) var nodes: [ImportedNode] = []
     package private(set) var overwrites = false
+    /// If this is set, there are no nodes.
+    package private(set) var minimumRevision: UInt64?
 
     private enum Member: String, CaseIterable {
         case nodes, overwrite
+        case minimumRevision = "min_revision"
     }
 
     package init(_ body: [UInt8]) throws(Problem) {
@@ -29,6 +32,7 @@ package struct ParsedImport: Sendable {
         let present = try cursor.object(Member.self) { member, cursor throws(Problem) in
             switch member {
             case .overwrite: overwrites = try cursor.bool()
+            case .minimumRevision: minimumRevision = try cursor.unsigned()
             case .nodes:
                 nodes = try cursor.array(limit: Self.nodesMax, excess: excess) { index, cursor throws(Problem) in
                     do throws(Problem) { return try cursor.importedNode() } catch { throw error.at(index, of: "nodes") }
@@ -37,6 +41,11 @@ package struct ParsedImport: Sendable {
         }
         try cursor.finish()
         guard present.contains(.nodes) else { throw Problem(.invalidRequest, "an import needs nodes") }
+        guard let minimumRevision else { return }
+        guard nodes.isEmpty, minimumRevision <= ZNodeLimits.raisedRevisionMax else {
+            throw Problem(
+                .invalidRequest, "min_revision is at most \(ZNodeLimits.raisedRevisionMax), and needs empty nodes")
+        }
     }
 }
 

@@ -60,6 +60,7 @@ package final class AuditRecord: Sendable {
         case .zooKeeper(.importNodes(let nodes, let overwrites)):
             guard result.revision != nil || result.steps == nil else { return [] }
             return nodes.map { "\(overwrites ? "overwrite" : "import") \($0.key.text)" }
+        case .zooKeeper(.raiseRevision(let revision)): return ["raise the revision to \(revision.rawValue)"]
         case .undo(let undo):
             guard !undo.isCheck else { return ["check"] }
             guard result.revision != nil || result.steps == nil else { return [] }

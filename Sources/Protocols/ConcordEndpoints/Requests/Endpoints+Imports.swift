@@ -9,9 +9,10 @@ import ConcordReplica
 extension Endpoints {
     func importNodes(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
         let parsed = try ParsedImport(request.body)
-        return try write(
-            .zooKeeper(.importNodes(parsed.nodes, overwrites: parsed.overwrites)), .nodeImport, .root, request,
-            parameters)
+        let operation: ZooKeeperOperation =
+            parsed.minimumRevision.map { .raiseRevision(Revision($0)) }
+            ?? .importNodes(parsed.nodes, overwrites: parsed.overwrites)
+        return try write(.zooKeeper(operation), .nodeImport, .root, request, parameters)
     }
 }
 

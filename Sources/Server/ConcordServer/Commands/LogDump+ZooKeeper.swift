@@ -23,6 +23,9 @@ extension LogDump {
                 self.write(numbered.1, into: &writer)
                 writer.writeRaw("}")
             }
+        case .raiseRevision(let revision):
+            writer.writeRaw(",\"operation\":\"raise_revision\"")
+            writeNumber("min_revision", revision.rawValue, into: &writer)
         case .importNodes(let nodes, let overwrites):
             writer.writeRaw(",\"operation\":\"import_nodes\"")
             if overwrites { writer.writeRaw(",\"overwrite\":true") }

@@ -276,7 +276,9 @@ let package = Package(
             ]),
         // It does not use this dependency, but would otherwise be built first and delay the longest chain of modules.
         module("ConcordCommandLine", ["ConcordBytes"]),
-        module("ConcordCopy", ["ConcordEtcd", "ConcordHTTP2", "ConcordModel", "ConcordBytes"]),
+        module(
+            "ConcordCopy",
+            ["ConcordEtcd", "ConcordZooKeeper", "ConcordHTTP2", "ConcordAPI", "ConcordModel", "ConcordBytes"]),
         module(
             "ConcordTool",
             [

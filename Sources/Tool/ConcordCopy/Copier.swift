@@ -1,47 +1,11 @@
 internal import ConcordModel
 
-/// How far a copy is to go.
-package enum CopyGoal: Sendable {
-    /// One pass over all entries, which leaves the target unfinished.
-    case copy
-    /// Keep the target equal to the source.
-    case follow
-    /// The same, until the source has no writer. Then hand the target over.
-    case finish
-}
-
-package struct CopyProgress: Equatable, Sendable {
-    package enum Stage: Sendable {
-        /// The first pass, and each later one.
-        case copying, comparing
-        /// A whole pass has found no difference, and every change since has been read.
-        case following
-        case finished
-    }
-
-    package var stage = Stage.copying
-    /// What the current or last pass has seen. After the end, `entries` is the final number.
-    package var entries: UInt64 = 0
-    package var differences = 0
-    /// The position up to which the changes are in the target, and how far the source was beyond it.
-    package var position: UInt64 = 0
-    package var lag: UInt64 = 0
-    /// How often the source could not tell its changes.
-    package var gaps = 0
-    /// Whether the source is still at the position of the first step.
-    package var isSourceUnchanged = true
-    /// Whether the copy would have finished, if the source had no writer.
-    package var awaitsWriters = false
-}
-
 /// Copies a source to a target while the source is in use. See docs/internals/decisions/0070.
 ///
 /// Steps alternate between reading the source's changes, and comparing one page of both sides at the position that those
 /// have led to. Passes are repeated until one finds no difference. Nothing is stored: after a restart or a gap in the
 /// changes, another pass finds what was missed. After a failure, the caller only takes the next step.
-package struct Copier<Source: CopySource, Target: CopyTarget> where Source.Entry == Target.Entry {
-    package enum Outcome: Sendable { case busy, idle, done }
-
+package struct Copier<Source: CopySource, Target: CopyTarget>: CopyProcess where Source.Entry == Target.Entry {
     private typealias Change = CopiedChange<Source.Entry>
 
     private struct Pass {
@@ -84,7 +48,7 @@ package struct Copier<Source: CopySource, Target: CopyTarget> where Source.Entry
 
     /// Does a bounded amount of work.
     /// - Parameter now: milliseconds on a monotonic clock.
-    package mutating func step(now: UInt64) throws(CopyFailure) -> Outcome {
+    package mutating func step(now: UInt64) throws(CopyFailure) -> CopyOutcome {
         do {
             return try advance(now: now)
         } catch {
@@ -100,7 +64,7 @@ package struct Copier<Source: CopySource, Target: CopyTarget> where Source.Entry
         return try source.changes(after: progress.position).hasWriter
     }
 
-    private mutating func advance(now: UInt64) throws(CopyFailure) -> Outcome {
+    private mutating func advance(now: UInt64) throws(CopyFailure) -> CopyOutcome {
         quietSince = quietSince ?? now
         guard let position else {
             let head = try source.head()
@@ -187,7 +151,7 @@ package struct Copier<Source: CopySource, Target: CopyTarget> where Source.Entry
         progress.differences = 0
     }
 
-    private mutating func comparePage(of pass: Pass, at position: UInt64) throws(CopyFailure) -> Outcome {
+    private mutating func comparePage(of pass: Pass, at position: UInt64) throws(CopyFailure) -> CopyOutcome {
         guard let theirs = try source.page(from: pass.cursor, at: position) else { return .idle }
         let ours = try target.page(from: pass.cursor, before: theirs.next)
         let next = ours.next ?? theirs.next
@@ -224,7 +188,7 @@ package struct Copier<Source: CopySource, Target: CopyTarget> where Source.Entry
     // MARK: Finishing
 
     /// The work here follows the number of failures and leases. Only the two counts depend on the number of entries.
-    private mutating func finish(at position: UInt64, now: UInt64) throws(CopyFailure) -> Outcome {
+    private mutating func finish(at position: UInt64, now: UInt64) throws(CopyFailure) -> CopyOutcome {
         try target.tend(now: now, isLast: true)
         lost.formUnion(target.takeLostNames() + doubts)
         while !lost.isEmpty {
@@ -241,7 +205,7 @@ package struct Copier<Source: CopySource, Target: CopyTarget> where Source.Entry
         return try handOver(at: position)
     }
 
-    private mutating func handOver(at position: UInt64) throws(CopyFailure) -> Outcome {
+    private mutating func handOver(at position: UInt64) throws(CopyFailure) -> CopyOutcome {
         try target.finish(at: position)
         progress.stage = .finished
         return .done

@@ -20,7 +20,27 @@ package enum CopyLimits {
     /// The leases that one step looks up, grants or revokes.
     static let leasesPerStepMax = 500
     /// The room that a target is advised to leave above the source's revision, for the writes until the end.
-    static let revisionMargin: UInt64 = 1_000_000_000
+    package static let revisionMargin: UInt64 = 1_000_000_000
     /// How often leases without keys are looked for, so that the pause finds few new ones.
     static let leaseListMilliseconds: UInt64 = 5000
+
+    /// The znodes that are read from both sides at once. Each may have a megabyte.
+    static let nodesPerVisit = 250
+    /// The visits of one step, between two readings of the source's notifications.
+    static let visitsPerStep = 8
+    /// The znodes whose `Stat` one step of a sweep reads.
+    static let nodesPerSweepStep = 10_000
+    /// The rest between two sweeps while the writers run: this long, and at least this many times the last sweep.
+    static let sweepRestMilliseconds: UInt64 = 10_000
+    static let sweepRestFactor: UInt64 = 10
+    /// How often the target is read at least, which keeps a session of 4 s, the shortest by default.
+    static let touchMilliseconds: UInt64 = 2000
+    /// After this many comparisons in a row with differences, something else must be writing to the target.
+    static let comparisonsMax = 5
+    /// A quarter of ZooKeeper's default for `jute.maxbuffer`, which also limits the transaction that a multi becomes.
+    static let bytesPerMulti = 256 << 10
+    /// What a packet needs besides a node's path, value and ACL.
+    static let packetOverheadBytes = 200
+    /// How far one write raises a sequence counter in ZooKeeper. It takes about a second.
+    static let sequenceStepMax: UInt64 = 50_000
 }

@@ -5,12 +5,20 @@
     import Foundation
     import Synchronization
 
-    /// Gives a `Copier` its clock, its retries and the operator's word, and reports its progress. It blocks.
+    /// Gives a `CopyProcess` its clock, its retries and the operator's word, and reports its progress. It blocks.
     struct CopyRun {
         struct End {
             let progress: CopyProgress
             /// Whether the source was written to just after the copy had finished.
             var hasLateWriter = false
+        }
+
+        /// The words of the progress lines.
+        struct Terms {
+            static let keys = Terms(entries: "keys", position: "revision", lag: "revisions")
+            static let nodes = Terms(entries: "nodes", position: "zxid", lag: "nodes")
+
+            let entries, position, lag: String
         }
 
         private static let idleSeconds = 0.1
@@ -23,13 +31,15 @@
 
         private let tool: Tool
         private let sourceName: String
+        private let terms: Terms
         private let keepsOpen: Bool
         private let word: FinishWord?
         private let start = ContinuousClock.now
 
-        init(_ tool: Tool, sourceName: String, keepsOpen: Bool) throws(ConcordError) {
+        init(_ tool: Tool, sourceName: String, terms: Terms, keepsOpen: Bool) throws(ConcordError) {
             self.tool = tool
             self.sourceName = sourceName
+            self.terms = terms
             self.keepsOpen = keepsOpen
             word =
                 tool.followsSource ? try FinishWord(file: tool.parsed[ToolDeclaration.finishFile], tool.console) : nil
@@ -37,7 +47,12 @@
 
         func copy<Source, Target>(from source: Source, to target: Target) throws(ConcordError) -> End
         where Source: CopySource, Target: CopyTarget, Source.Entry == Target.Entry {
-            var copier = Copier(from: source, to: target, goal: keepsOpen ? .copy : word == nil ? .finish : .follow)
+            var copier = Copier(from: source, to: target, goal: .follow)
+            return try run(&copier)
+        }
+
+        func run(_ copier: inout some CopyProcess) throws(ConcordError) -> End {
+            copier.goal = keepsOpen ? .copy : word == nil ? .finish : .follow
             var report = Report(start: start)
             var failingSince: ContinuousClock.Instant?
             var goodSteps = 0
@@ -58,14 +73,15 @@
                     try outlast(error, since: &failingSince, isForever: word != nil && copier.hasBegun, &report)
                 }
             }
-            return keepsOpen ? End(progress: copier.progress) : close(&copier)
+            return keepsOpen ? End(progress: copier.progress) : close(copier)
         }
 
         /// The target is in use by now, so a failure here is only remarked on.
-        private func close<Source, Target>(_ copier: inout Copier<Source, Target>) -> End {
+        private func close(_ copier: some CopyProcess) -> End {
             var end = End(progress: copier.progress)
             do { end.hasLateWriter = try copier.close() } catch {
-                say("warning: ended leases may be left to expire, and late writes were not looked for: \(error.text)")
+                let leases = terms.entries == Terms.keys.entries ? "ended leases may be left to expire, and " : ""
+                say("warning: \(leases)late writes were not looked for: \(error.text)")
             }
             return end
         }
@@ -111,12 +127,14 @@
             guard let word else { return }
             if progress.gaps > report.gaps, report.stage == .following {
                 say(
-                    "\(sourceName) can no longer tell its changes, so all keys are compared again. Do not stop the writers yet."
+                    "\(sourceName) can no longer tell its changes, so all \(terms.entries) are compared again. "
+                        + "Do not stop the writers yet."
                 )
             }
             if progress.stage == .following, report.stage != .following {
                 say(
-                    "All \(progress.entries) keys are equal."
+                    "All \(progress.entries) \(terms.entries) are equal"
+                        + (progress.skipped > 0 ? ", but \(progress.skipped) more are skipped." : ".")
                         + (goal == .follow ? " Stop the writers, and \(word.advice)." : ""))
             }
             let isNews = progress.stage == .comparing && report.stage == .copying
@@ -124,11 +142,11 @@
             report.gaps = progress.gaps
             guard isNews || .now >= report.lineAt else { return }
             report.lineAt = .now + CopyRun.reportInterval
-            let lag = "\(progress.lag) revisions behind \(sourceName)"
+            let lag = "\(progress.lag) \(terms.lag) behind \(sourceName)"
             switch progress.stage {
-            case .copying: say("Copying: \(progress.entries) keys so far, \(lag)")
-            case .comparing: say("Comparing: \(progress.entries) keys so far, \(lag)")
-            case .following, .finished: say("Following: at revision \(progress.position), \(lag)")
+            case .copying: say("Copying: \(progress.entries) \(terms.entries) so far, \(lag)")
+            case .comparing: say("Comparing: \(progress.entries) \(terms.entries) so far, \(lag)")
+            case .following, .finished: say("Following: at \(terms.position) \(progress.position), \(lag)")
             }
         }
 

@@ -93,7 +93,7 @@ package struct Tool: Sendable {
         options.program = program.map { String($0.split(separator: "/").last ?? "") }
         let defaultSeconds =
             switch parsed.command.first {
-            case "import", "import-etcd", "import-zookeeper", "export", "export-etcd": 60
+            case "import", "import-etcd", "import-zookeeper", "export", "export-etcd", "export-zookeeper": 60
             case "snapshot": 30
             default: 10
             }
@@ -182,9 +182,10 @@ package struct Tool: Sendable {
         case "service": try await service()
         case "import": try await importFiles()
         case "import-etcd": try await importEtcd()
-        case "import-zookeeper": try await importZooKeeper()
+        case "import-zookeeper": try await copyZooKeeper(isImport: true)
         case "export": try await exportFiles()
         case "export-etcd": try await exportEtcd()
+        case "export-zookeeper": try await copyZooKeeper(isImport: false)
         default: preconditionFailure("a declared command has no implementation")
         }
     }

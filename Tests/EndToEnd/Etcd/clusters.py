@@ -1,16 +1,14 @@
-"""What `kubernetes`, `move`, `programs` and `suites` share: clusters of Concord or of etcd 3.5."""
+"""What `kubernetes`, `move`, `operations`, `programs` and `suites` share: clusters of Concord or of etcd 3.5."""
 import base64
 import contextlib
-import json
 import os
 import re
 import shutil
-import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Self
 
-from launcher import ENVIRONMENT, PROGRAMS, ROOT, Member, Process, check, concord, needs, run, until
+from launcher import ROOT, Member, Process, check, concord, needs, run, until
 
 HERE = Path(__file__).resolve().parent
 ETCD_DIRECTORY = Path(os.environ.get("ETCD_DIRECTORY") or ROOT / ".build/etcd").resolve()
@@ -76,27 +74,6 @@ def leader(members: Sequence[Member]) -> Member:
 
     running = [member for member in members if member.process.is_running()]
     return until(lambda: next(filter(leads, running), None), "a leader")
-
-
-class Follower(Process):
-    """`concord import-etcd` or `export-etcd`, which follows its source until `finish`."""
-
-    def __init__(self, *words: object, **variables: str) -> None:
-        super().__init__("follower", [PROGRAMS / "concord", *words, "--follow", "--json"], ENVIRONMENT | variables,
-                         stdin=subprocess.PIPE)
-
-    def says(self, text: str, times: int = 1) -> None:
-        def has_said() -> bool:
-            check(self.is_running(), f"the copy has exited with {self.returncode}: {self.err}")
-            return self.err.count(text) >= times
-
-        until(has_said, lambda: f"the copy says '{text}': {self.err}", 900)
-
-    def finish(self) -> int:
-        """Returns the source's revision, to which the target is equal."""
-        self.communicate(b"finish\n", 120)
-        check(self.returncode == 0, f"the copy has exited with {self.returncode}: {self.err}")
-        return int(json.loads(self.out)["revision"])
 
 
 def prepare_way_back(target: Etcd, *words: object) -> None:

@@ -78,7 +78,7 @@ def start_concord(*flags):
     return Ensemble(cluster([Member(name, flags=flags).with_zookeeper() for name in "abc"]))
 
 
-def start_zookeeper(size, name="zookeeper", jaas_file=None, properties=()):
+def start_zookeeper(size, name="zookeeper", jaas_file=None, properties=(), heap="512m"):
     """Starts ZooKeeper with TTL nodes enabled, and without its sweep of containers and TTL nodes."""
     needs("default-jre-headless", unless=shutil.which("java"))
     needs("libzookeeper-java", unless=JARS / "zookeeper.jar")
@@ -96,7 +96,7 @@ def start_zookeeper(size, name="zookeeper", jaas_file=None, properties=()):
         settings += ["tickTime=2000", "initLimit=10", "syncLimit=5", "maxClientCnxns=0", "admin.enableServer=false"]
         settings += ["authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider"] if jaas_file else []
         (data / "zoo.cfg").write_text("\n".join(settings + peers))
-        words = ["java", *SMALL_JVM, "-Xmx512m", "-Dfile.encoding=UTF-8", *(f"-D{line}" for line in properties)]
+        words = ["java", *SMALL_JVM, f"-Xmx{heap}", "-Dfile.encoding=UTF-8", *(f"-D{line}" for line in properties)]
         words += ["-cp", f"{JARS}/zookeeper.jar:{JARS}/slf4j-simple.jar"]
         words += ["org.apache.zookeeper.server.quorum.QuorumPeerMain", data / "zoo.cfg"]
         servers.append(ZooKeeperServer(data.name, port, words))

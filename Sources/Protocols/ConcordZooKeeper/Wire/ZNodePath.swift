@@ -2,8 +2,8 @@ import ConcordAPI
 import ConcordModel
 
 /// ZooKeeper's rules for paths.
-enum ZNodePath {
-    static func isValid(_ path: [UInt8]) -> Bool {
+package enum ZNodePath {
+    package static func isValid(_ path: [UInt8]) -> Bool {
         guard path.first == Key.separator else { return false }
         guard path.count > 1 else { return true }
         var (nameCount, hasOnlyDots, isPlain) = (0, true, true)

@@ -14,8 +14,8 @@ struct EtcdFlags {
         endpoints: endpoints(named: "from"),
         userFile: OptionalFlag(
             "source-user-file", .path(), help: "A file with USER:PASSWORD of an etcd user that may read all keys."),
-        caFile: ToolDeclaration.sourceCAFile, certificateFile: ToolDeclaration.sourceCertificateFile,
-        keyFile: ToolDeclaration.sourceKeyFile)
+        caFile: EnsembleFlags.source.caFile, certificateFile: EnsembleFlags.source.certificateFile,
+        keyFile: EnsembleFlags.source.keyFile)
     static let target = EtcdFlags(
         endpoints: endpoints(named: "to"),
         userFile: OptionalFlag(
@@ -108,6 +108,12 @@ extension Tool {
     }
 
     var followsSource: Bool { parsed[ToolDeclaration.followsSource] || parsed[ToolDeclaration.finishFile] != nil }
+
+    /// The token, which is read from its file each time, since a copy may outlast a rotation.
+    var currentToken: String? {
+        let lines = parsed[AccessDeclaration.tokenFile].flatMap { try? credentialLines(inFile: $0) }
+        return fixedToken ?? lines?.first.flatMap(TokenText.token(inFile:))
+    }
 
     /// Returns the lines of a small file that are not empty.
     func credentialLines(inFile file: String) throws(ConcordError) -> [[UInt8]] {

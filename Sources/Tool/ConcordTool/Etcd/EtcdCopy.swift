@@ -24,14 +24,8 @@
         private var parsed: ParsedArguments { tool.parsed }
         private var keepsOpen: Bool { isImport && parsed[ToolDeclaration.keepOpen] }
 
-        /// The copy blocks, so it gets a thread of its own.
         func run() async throws(ConcordError) -> ExitCode {
-            let result = await withCheckedContinuation { continuation in
-                Thread.detachNewThread {
-                    continuation.resume(returning: Result { () throws(ConcordError) in try copy() })
-                }
-            }
-            return try result.get()
+            try await Blocking.run { () throws(ConcordError) in try copy() }
         }
 
         private func copy() throws(ConcordError) -> ExitCode {
@@ -39,7 +33,7 @@
             let (from, to) = isImport ? (etcd, cluster) : (cluster, etcd)
             let prefixes = (parsed[ToolDeclaration.etcdPrefixes] ?? []).map { [UInt8]($0.utf8) }
             let source = EtcdSource(from, scope: KeyScope(prefixes: prefixes))
-            let run = try CopyRun(tool, sourceName: from.name, keepsOpen: keepsOpen)
+            let run = try CopyRun(tool, sourceName: from.name, terms: .keys, keepsOpen: keepsOpen)
             if isImport, prefixes.isEmpty {
                 let target = EtcdImportTarget(to, from: source)
                 return report(try run.copy(from: source, to: target), leases: target.leasesCount, from: from.name)
@@ -82,15 +76,10 @@
         // MARK: The two ends
 
         private func remoteCluster() throws(ConcordError) -> EtcdRemote {
-            let file = parsed[AccessDeclaration.tokenFile]
-            let token: () -> String? = { [tool] in
-                tool.fixedToken
-                    ?? file.flatMap { try? tool.credentialLines(inFile: $0) }?.first.flatMap(TokenText.token(inFile:))
-            }
-            return try EtcdRemote(
+            try EtcdRemote(
                 .init(
                     name: "Concord", endpoints: parsed.endpoints, tls: tool.options.tls, timeout: tool.options.timeout,
-                    login: .token(token), loginAdvice: "--token-file or CONCORD_TOKEN"),
+                    login: .token { [tool] in tool.currentToken }, loginAdvice: "--token-file or CONCORD_TOKEN"),
                 gateway: tool.transport)
         }
 

@@ -6,7 +6,6 @@
     import ConcordHTTP2
     import ConcordLinux
     import Foundation
-    import Synchronization
 
     /// Reaches an etcd or a Concord cluster by gRPC, or through the JSON gateway if a proxy passes only HTTP/1.1.
     /// After a failure it turns to the next member. Its calls block.
@@ -191,20 +190,9 @@
         }
 
         private func post(_ request: TransportRequest) throws(TransportFailure) -> TransportReply {
-            final class Slot: Sendable { let result = Mutex<Result<TransportReply, TransportFailure>?>(nil) }
-            let (slot, done) = (Slot(), DispatchSemaphore(value: 0))
-            Task { [gateway, endpoint, patience] in
-                do throws(TransportFailure) {
-                    let reply = try await gateway.send(request, to: endpoint, timeout: patience)
-                    slot.result.withLock { $0 = .success(reply) }
-                } catch {
-                    slot.result.withLock { $0 = .failure(error) }
-                }
-                done.signal()
+            try Blocking.wait { [gateway, endpoint, patience] () async throws(TransportFailure) in
+                try await gateway.send(request, to: endpoint, timeout: patience)
             }
-            done.wait()
-            guard let result = slot.result.withLock({ $0 }) else { preconditionFailure("a request has no result") }
-            return try result.get()
         }
     }
 

@@ -1,35 +1,19 @@
 #if SocketTransport
     import ConcordBytes
     import ConcordClient
+    import ConcordCopy
     import ConcordKerberos
     import ConcordLinux
     import ConcordZooKeeper
     import Foundation
     import Synchronization
 
-    /// A ZooKeeper session that only reads, so every request can be repeated on another server. Its calls block.
+    /// A ZooKeeper session, which moves to the next server after a failure. Its calls block.
     struct EnsembleSession: ~Copyable, Sendable {
-        struct Request: Sendable {
-            let code: OpCode
-            var path: [UInt8]?
-        }
-
-        struct Reply: Sendable {
-            let zxid: Int64
-            let error: Int32
-            var body: JuteReader
-        }
-
         enum Login: Sendable {
             case digest(SASLLogin)
             /// `service` is the first part of the servers' principals.
             case kerberos(KerberosClient, service: String)
-        }
-
-        private enum Failure: Error {
-            /// Another connection may succeed.
-            case connection(String)
-            case fatal(String)
         }
 
         private let servers: [HostAndPort]
@@ -39,7 +23,7 @@
         private let timeoutMilliseconds: UInt64
         private var connection: Connection?
         private var turn = 0
-        private var hasConnected = false
+        private(set) var connectionsCount = 0
         private var session: (id: Int64, password: [UInt8])?
         private var lastZxid: Int64 = 0
 
@@ -54,47 +38,72 @@
             self.timeoutMilliseconds = timeoutMilliseconds
         }
 
-        /// Sends all requests at once and returns their replies. At first each server is tried once. After one has
-        /// answered, they are tried in turn until the timeout, which outlasts an election.
-        mutating func exchange(_ requests: [Request]) throws(ConcordError) -> [Reply] {
+        /// The one that the next request goes to.
+        var server: HostAndPort { servers[turn % servers.count] }
+
+        /// Sends the requests once, and returns their replies.
+        mutating func attempt(_ requests: [EnsembleRequest]) throws(CopyFailure) -> [EnsembleReply] {
+            do throws(CopyFailure) {
+                let connection = if let connection { connection } else { try connect(to: server) }
+                if self.connection == nil { connectionsCount += 1 }
+                self.connection = connection
+                var replies: [EnsembleReply] = []
+                while replies.count < requests.count {
+                    var bytes = 0
+                    let rest = requests[replies.count...]
+                    let fitting = rest.prefix {
+                        bytes += $0.body.count + 12
+                        return bytes <= ImportLimits.requestBytesMax
+                    }
+                    let window = Array(rest.prefix(max(fitting.count, 1)))
+                    replies += try connection.exchange(window, within: replyMilliseconds)
+                }
+                lastZxid = replies.reduce(lastZxid) { max($0, $1.zxid) }
+                return replies
+            } catch {
+                connection = nil
+                turn += 1
+                throw error
+            }
+        }
+
+        /// Repeats reads until they are answered. At first each server is tried once. After one has answered, they are
+        /// tried in turn until the timeout, which outlasts an election.
+        mutating func exchange(_ requests: [EnsembleRequest]) throws(ConcordError) -> [EnsembleReply] {
             var deadline: UInt64?
             var reasons: [String: String] = [:]
             while true {
-                let server = servers[turn % servers.count]
-                do throws(Failure) {
-                    let connection = if let connection { connection } else { try connect(to: server) }
-                    self.connection = connection
-                    hasConnected = true
-                    let replies = try connection.exchange(requests, within: replyMilliseconds)
-                    lastZxid = replies.reduce(lastZxid) { max($0, $1.zxid) }
-                    return replies
-                } catch {
-                    connection = nil
+                let server = server
+                do { return try attempt(requests) } catch {
                     switch error {
-                    case .fatal(let reason): throw .source("\(server): \(reason)")
-                    case .connection(let reason): reasons[server.description] = reason
+                    case .refused(let reason): throw .source("\(server): \(reason)")
+                    case .unavailable(let reason): reasons[server.description] = reason
                     }
                 }
-                turn += 1
                 let now = SystemClock.monotonicMilliseconds()
                 deadline = deadline ?? now + timeoutMilliseconds
-                guard hasConnected ? now < deadline ?? 0 : turn < servers.count else {
+                guard connectionsCount > 0 ? now < deadline ?? 0 : turn < servers.count else {
                     let tried = reasons.sorted { $0.key < $1.key }.map { "\($0.key) (\($0.value))" }
                     throw .source("no server answered; tried " + tried.joined(separator: ", "))
                 }
-                if hasConnected { Foundation.Thread.sleep(forTimeInterval: 0.1) }
+                if connectionsCount > 0 { Foundation.Thread.sleep(forTimeInterval: 0.1) }
             }
+        }
+
+        func takeNotifications() -> [JuteReader] {
+            defer { connection?.notifications = [] }
+            return connection?.notifications ?? []
         }
 
         /// Keeps the session alive. After a failure, the next exchange reconnects.
         mutating func ping() {
-            if (try? connection?.exchange([Request(code: .ping)], within: replyMilliseconds)) == nil {
+            if (try? connection?.exchange([EnsembleRequest(.ping)], within: replyMilliseconds)) == nil {
                 connection = nil
             }
         }
 
         mutating func close() {
-            _ = try? connection?.exchange([Request(code: .closeSession)], within: connectMilliseconds)
+            _ = try? connection?.exchange([EnsembleRequest(.closeSession)], within: connectMilliseconds)
             (connection, session) = (nil, nil)
         }
 
@@ -105,7 +114,7 @@
         }
 
         /// Resumes the session if there is one, because opening another would count as a change of the ensemble.
-        private mutating func connect(to server: HostAndPort) throws(Failure) -> Connection {
+        private mutating func connect(to server: HostAndPort) throws(CopyFailure) -> Connection {
             let connection = try Connection(to: server, tls: tls, within: connectMilliseconds)
             var writer = ByteWriter()
             writer.writePacket { [lastZxid, session] in
@@ -120,9 +129,9 @@
             var reader = try connection.receive(bytesMax: ImportLimits.greetingBytesMax, within: connectMilliseconds)
             guard (try? reader.readInt()) == 0, let timeout = try? reader.readInt(), let id = try? reader.readLong(),
                 let password = try? reader.readBytes()
-            else { throw .connection("it does not speak ZooKeeper's protocol") }
+            else { throw .unavailable("it does not speak ZooKeeper's protocol") }
             session = timeout > 0 ? (id, password) : nil
-            guard session != nil else { throw .connection("it refused the session") }
+            guard session != nil else { throw .unavailable("it refused the session") }
             switch login {
             case .digest(let login): try connection.logIn(login, within: connectMilliseconds)
             case .kerberos(let client, let service):
@@ -133,22 +142,23 @@
             return connection
         }
 
-        /// Only the session uses its connection, under the lock of `Ensemble`.
+        /// Only the session uses its connection, on one thread at a time.
         private final class Connection: @unchecked Sendable {
-            private static let (pingXid, authXid): (Int32, Int32) = (-2, -4)
+            private static let (notificationXid, pingXid, authXid): (Int32, Int32, Int32) = (-1, -2, -4)
 
+            var notifications: [JuteReader] = []
             private let stream: BlockingStream
             private let scratch = ScratchBuffer()
             private var input = ByteQueue()
             private var lastXid: Int32 = 0
 
-            init(to server: HostAndPort, tls: TLSContext?, within milliseconds: UInt64) throws(Failure) {
+            init(to server: HostAndPort, tls: TLSContext?, within milliseconds: UInt64) throws(CopyFailure) {
                 do { stream = try .connect(to: server, tls: tls, timeoutMilliseconds: milliseconds) } catch {
-                    throw .connection(error.text)
+                    throw .unavailable(error.text)
                 }
             }
 
-            func authenticate(_ credential: [UInt8], within milliseconds: UInt64) throws(Failure) {
+            func authenticate(_ credential: [UInt8], within milliseconds: UInt64) throws(CopyFailure) {
                 var writer = ByteWriter()
                 writer.writePacket {
                     for number in [Self.authXid, OpCode.auth.rawValue, 0] { $0.writeInt(number) }
@@ -157,28 +167,29 @@
                 }
                 try send(writer.bytes, within: milliseconds)
                 guard try reply(to: Self.authXid, within: milliseconds).error == 0 else {
-                    throw .fatal("it refused the digest credentials")
+                    throw .refused("it refused the digest credentials")
                 }
             }
 
-            func logIn(_ login: SASLLogin, within milliseconds: UInt64) throws(Failure) {
+            func logIn(_ login: SASLLogin, within milliseconds: UInt64) throws(CopyFailure) {
                 let randomBytes = (0..<16).map { _ in UInt8.random(in: 0...255) }
                 guard
                     let (response, answer) = login.respond(
                         to: try sasl([], within: milliseconds), randomBytes: randomBytes)
-                else { throw .fatal("it does not offer SASL with DIGEST-MD5") }
+                else { throw .refused("it does not offer SASL with DIGEST-MD5") }
                 guard try sasl(response, within: milliseconds) == answer else {
-                    throw .fatal("it refused the user or password of the JAAS file")
+                    throw .refused("it refused the user or password of the JAAS file")
                 }
             }
 
-            func logIn(_ client: KerberosClient, to service: String, within milliseconds: UInt64) throws(Failure) {
-                func kerberos<Value>(_ call: () throws(KerberosFailure) -> Value) throws(Failure) -> Value {
-                    do { return try call() } catch { throw .connection("Kerberos: \(error.reason)") }
+            func logIn(_ client: KerberosClient, to service: String, within milliseconds: UInt64) throws(CopyFailure) {
+                func kerberos<Value>(_ call: () throws(KerberosFailure) -> Value) throws(CopyFailure) -> Value {
+                    do { return try call() } catch { throw .unavailable("Kerberos: \(error.reason)") }
                 }
-                func send(_ token: [UInt8]) throws(Failure) -> [UInt8] {
-                    var reply = try exchange([Request(code: .sasl, path: token)], within: milliseconds)[0]
-                    guard reply.error == 0 else { throw .fatal("it refused the Kerberos ticket; its log says why") }
+                func send(_ token: [UInt8]) throws(CopyFailure) -> [UInt8] {
+                    var reply = try exchange(
+                        [EnsembleRequest(.sasl) { $0.writeBuffer(token[...]) }], within: milliseconds)[0]
+                    guard reply.error == 0 else { throw .refused("it refused the Kerberos ticket; its log says why") }
                     return (try? reply.body.readOptionalBytes()) ?? []
                 }
                 let context = try kerberos { () throws(KerberosFailure) in try GSSContext(calling: service, as: client)
@@ -188,23 +199,25 @@
                     let step = try kerberos { () throws(KerberosFailure) in try context.step(challenge) }
                     isEstablished = step.isEstablished
                     challenge = try send(step.reply)
-                    guard !challenge.isEmpty else { throw .fatal("it refused the Kerberos ticket; its log says why") }
+                    guard !challenge.isEmpty else { throw .refused("it refused the Kerberos ticket; its log says why") }
                 }
                 _ = try send(
                     kerberos { () throws(KerberosFailure) in try KerberosClient.answer(offer: challenge, in: context) })
             }
 
             /// Returns the server's token, which is empty after a refusal.
-            private func sasl(_ token: [UInt8], within milliseconds: UInt64) throws(Failure) -> [UInt8] {
-                // The token is sent like a path.
-                var reply = try exchange([Request(code: .sasl, path: token)], within: milliseconds)[0]
+            private func sasl(_ token: [UInt8], within milliseconds: UInt64) throws(CopyFailure) -> [UInt8] {
+                var reply = try exchange([EnsembleRequest(.sasl) { $0.writeBuffer(token[...]) }], within: milliseconds)[
+                    0]
                 return reply.error == 0 ? (try? reply.body.readOptionalBytes()) ?? [] : []
             }
 
-            func exchange(_ requests: [Request], within milliseconds: UInt64) throws(Failure) -> [Reply] {
+            func exchange(_ requests: [EnsembleRequest], within milliseconds: UInt64) throws(CopyFailure)
+                -> [EnsembleReply]
+            {
                 var writer = ByteWriter()
                 var xids = [Int32]()
-                var replies = [Reply]()
+                var replies = [EnsembleReply]()
                 for request in requests {
                     lastXid = lastXid % .max + 1
                     let xid = request.code == .ping ? Self.pingXid : lastXid
@@ -212,9 +225,7 @@
                     writer.writePacket {
                         $0.writeInt(xid)
                         $0.writeInt(request.code.rawValue)
-                        if let path = request.path { $0.writeBuffer(path[...]) }
-                        // These two have a flag that would set a watch.
-                        if request.code == .getData || request.code == .getChildren2 { $0.write(false) }
+                        $0.writeRaw(request.body)
                     }
                 }
                 try send(writer.bytes, within: milliseconds)
@@ -222,41 +233,50 @@
                 return replies
             }
 
-            private func reply(to xid: Int32, within milliseconds: UInt64) throws(Failure) -> Reply {
+            private func reply(to xid: Int32, within milliseconds: UInt64) throws(CopyFailure) -> EnsembleReply {
                 var reader = try receive(bytesMax: ImportLimits.replyBytesMax, within: milliseconds)
-                guard (try? reader.readInt()) == xid, let zxid = try? reader.readLong(),
+                var received = try? reader.readInt()
+                while received == Self.notificationXid, (try? (reader.readLong(), reader.readInt())) != nil {
+                    guard notifications.count < ImportLimits.notificationsMax else {
+                        throw .unavailable("its changes come faster than they are copied")
+                    }
+                    notifications.append(reader)
+                    reader = try receive(bytesMax: ImportLimits.replyBytesMax, within: milliseconds)
+                    received = try? reader.readInt()
+                }
+                guard received == xid, let zxid = try? reader.readLong(),
                     let error = try? reader.readInt()
-                else { throw .fatal("it sent a reply that belongs to no request") }
+                else { throw .refused("it sent a reply that belongs to no request") }
                 // ConnectionLoss, SessionExpired, SessionMoved and ThrottledOp concern the connection, not the node.
-                guard ![-4, -112, -118, -127].contains(error) else { throw .connection("error \(error)") }
+                guard ![-4, -112, -118, -127].contains(error) else { throw .unavailable("error \(error)") }
                 guard error != -124 else {
-                    throw .fatal("it requires a SASL login; give a valid one with --source-jaas-file")
+                    throw .refused("it requires a SASL login; give a valid one in a JAAS file")
                 }
-                return Reply(zxid: zxid, error: error, body: reader)
+                return EnsembleReply(zxid: zxid, error: error, body: reader)
             }
 
-            func send(_ bytes: [UInt8], within milliseconds: UInt64) throws(Failure) {
+            func send(_ bytes: [UInt8], within milliseconds: UInt64) throws(CopyFailure) {
                 do { try stream.sendAll(bytes, deadline: SystemClock.monotonicMilliseconds() + milliseconds) } catch {
-                    throw .connection(error.text)
+                    throw .unavailable(error.text)
                 }
             }
 
-            func receive(bytesMax: Int, within milliseconds: UInt64) throws(Failure) -> JuteReader {
+            func receive(bytesMax: Int, within milliseconds: UInt64) throws(CopyFailure) -> JuteReader {
                 let deadline = SystemClock.monotonicMilliseconds() + milliseconds
                 try fill(4, deadline: deadline)
                 let count = input.take(4).reduce(0) { $0 << 8 | Int($1) }
-                guard count <= bytesMax else { throw .connection("it sent a packet of more than \(bytesMax) bytes") }
+                guard count <= bytesMax else { throw .unavailable("it sent a packet of more than \(bytesMax) bytes") }
                 try fill(count, deadline: deadline)
                 return JuteReader(input.take(count))
             }
 
-            private func fill(_ count: Int, deadline: UInt64) throws(Failure) {
+            private func fill(_ count: Int, deadline: UInt64) throws(CopyFailure) {
                 while input.count < count {
                     let isOpen: Bool
                     do { isOpen = try stream.receive(into: &input, scratch: scratch, deadline: deadline) } catch {
-                        throw .connection(error.text)
+                        throw .unavailable(error.text)
                     }
-                    guard isOpen else { throw .connection("it closed the connection") }
+                    guard isOpen else { throw .unavailable("it closed the connection") }
                 }
             }
         }
@@ -271,7 +291,7 @@
             self.session = Mutex(session)
         }
 
-        func exchange(_ requests: [EnsembleSession.Request]) async throws(ConcordError) -> [EnsembleSession.Reply] {
+        func exchange(_ requests: [EnsembleRequest]) async throws(ConcordError) -> [EnsembleReply] {
             let result = await run { session in
                 Result { () throws(ConcordError) in try session.exchange(requests) }
             }

@@ -1,5 +1,6 @@
 #if SocketTransport
     import ConcordAPI
+    import ConcordCopy
     import ConcordModel
 
     /// The limits of `concord import-zookeeper`, and those of the cluster that it writes to.
@@ -8,6 +9,8 @@
         static let requestBytesMax = 32 << 10
         /// One reply, which holds the names of several million children.
         static let replyBytesMax = 256 << 20
+        /// The notifications that may wait for the copier. Beyond that it reconnects, and a sweep finds the changes.
+        static let notificationsMax = 1_000_000
         /// A connect response has 37 bytes. Anything long comes from another kind of server.
         static let greetingBytesMax = 1024
         /// The session timeout to ask for, within ZooKeeper's default range. Replies are awaited for two thirds of it.
@@ -35,6 +38,29 @@
             levelsMax = value(.keyLevelsMax)
         }
 
+        /// - Parameter key: the node's path in the cluster, which ends with `name`.
+        static func check(name: ArraySlice<UInt8>, of key: Key) throws(SkipReason) {
+            guard key != EnsembleTree.builtInKey else {
+                throw SkipReason("it would become /zookeeper, which is reserved")
+            }
+            do throws(PathError) {
+                guard !name.isEmpty else { throw .emptyComponent }
+                guard !name.contains(Key.separator) else { throw .slashInName }
+                guard UTF8Text.isValid(Array(name)) else { throw .notUTF8 }
+                _ = try NodePath(key.text)
+            } catch {
+                throw SkipReason(error.detail)
+            }
+        }
+
+        func json(of node: ImportedNode) throws(SkipReason) -> [UInt8] {
+            let json = TransactionElement(importing: node).json
+            guard json.count <= ImportLimits.nodeBytesMax else {
+                throw SkipReason("its value of \(node.value?.count ?? 0) bytes is too large for a request")
+            }
+            return json
+        }
+
         func check(_ node: ImportedNode) throws(SkipReason) {
             let levels = node.key.bytes.count { $0 == Key.separator }
             let sizes: [(Int, String, UInt64, Setting)] = [
@@ -46,12 +72,5 @@
                 throw SkipReason("it has \(count) \(unit), more than the setting \(setting.name) (\(limit))")
             }
         }
-    }
-
-    /// Why a node is not copied.
-    struct SkipReason: Error {
-        let text: String
-
-        init(_ text: String) { self.text = text }
     }
 #endif

@@ -2,6 +2,7 @@
     import ConcordAPI
     import ConcordClient
     import ConcordCommandLine
+    import ConcordCopy
     import ConcordModel
     import ConcordZooKeeper
 
@@ -10,8 +11,6 @@
     /// Creating a child raises its parent's sequence counter. A parent is therefore read and written a second time after
     /// its children, which sets the counter exactly and spares keeping its value in memory.
     struct TreeCopy {
-        static let builtInKey = Key(text: "/zookeeper")
-
         private struct Visit {
             let key: Key
             let isSecond: Bool
@@ -82,7 +81,7 @@
 
         /// The sync makes a follower catch up with its leader.
         private func currentZxid() async throws(ConcordError) -> Int64 {
-            try await source.exchange([EnsembleSession.Request(code: .sync, path: [Key.separator])])[0].zxid
+            try await source.exchange([EnsembleRequest(.sync, .root)])[0].zxid
         }
 
         private mutating func nextVisits() -> [Visit] {
@@ -105,19 +104,12 @@
         /// Returns `nil` for a child that is not copied.
         private mutating func key(of name: [UInt8], in parent: Key) -> Key? {
             let key = Key(parent.bytes + [Key.separator] + name)
-            guard key != TreeCopy.builtInKey else { return nil }
-            guard target(of: key) != TreeCopy.builtInKey else {
-                report.skip(key, andBelow: true, "it would become /zookeeper, which is reserved")
-                return nil
-            }
-            do throws(PathError) {
-                guard !name.isEmpty else { throw .emptyComponent }
-                guard !name.contains(Key.separator) else { throw .slashInName }
-                guard UTF8Text.isValid(name) else { throw .notUTF8 }
-                _ = try NodePath(key.text)
+            guard key != EnsembleTree.builtInKey else { return nil }
+            do {
+                try ImportLimits.check(name: name[...], of: target(of: key))
                 return key
             } catch {
-                report.skip(key, andBelow: true, error.detail)
+                report.skip(key, andBelow: true, error.text)
                 return nil
             }
         }
@@ -126,10 +118,11 @@
             let codes = SourceNode.requestCodes
             let replies = try await source.exchange(
                 visits.flatMap { visit in
-                    codes.map { EnsembleSession.Request(code: $0, path: [UInt8](visit.key.text.utf8)) }
+                    codes.map { EnsembleRequest($0, visit.key) }
                 })
             for (index, visit) in visits.enumerated() {
-                switch SourceNode.read(Array(replies[(index * codes.count)...].prefix(codes.count))) {
+                let own = replies[(index * codes.count)...].prefix(codes.count)
+                switch SourceNode.read(own, loginAdvice: EnsembleFlags.source.loginAdvice) {
                 case .missing where visit.key == top && !visit.isSecond:
                     throw ConcordError(.notFound, detail: "ZooKeeper has no such node", path: top.text)
                 case .missing: if !visit.isSecond { report.output.vanished += 1 }
@@ -174,13 +167,9 @@
         private func write(of source: SourceNode, at key: Key) throws(SkipReason) -> Write {
             let node = try source.imported(as: target(of: key))
             try limits.check(node)
-            let json = TransactionElement(importing: node).json
-            let valueCount = node.value?.count ?? 0
-            guard json.count <= ImportLimits.nodeBytesMax else {
-                throw SkipReason("its value of \(valueCount) bytes is too large for a request")
-            }
             return Write(
-                key: key, json: json, valueCount: valueCount, hasChildren: !source.children.isEmpty,
+                key: key, json: try limits.json(of: node), valueCount: node.value?.count ?? 0,
+                hasChildren: !source.children.isEmpty,
                 hasForeignEntries: node.acl.entries.contains { [.sasl, .x509].contains($0.identity.scheme) })
         }
 

@@ -1,0 +1,127 @@
+package import ConcordModel
+
+// The two ends of a `TreeCopier`. Their keys are relative to the top of the copy, which is `Key.root`.
+
+/// The parts of a `Stat` that change with every change of a node.
+package struct NodeStamp: Equatable, Sendable {
+    /// The zxids of the creation and of the last write of the value.
+    package var created, modified: Int64
+    package var aclVersion: Int32
+    /// The zxid of the last creation or deletion of a child.
+    package var listed: Int64
+
+    package init(created: Int64, modified: Int64, aclVersion: Int32, listed: Int64) {
+        self.created = created
+        self.modified = modified
+        self.aclVersion = aclVersion
+        self.listed = listed
+    }
+
+    /// Whether the node itself is the same, whatever has become of its children.
+    func hasContents(of other: NodeStamp?) -> Bool {
+        created == other?.created && modified == other?.modified && aclVersion == other?.aclVersion
+    }
+}
+
+/// A persistent node.
+package struct FoundNode: Sendable {
+    package var contents: ImportedNode
+    package var stamp: NodeStamp
+    package var childrenCount: Int
+    /// `nil` if they were not asked for. They were read after the stamp.
+    package var children: [Key]?
+
+    package init(_ contents: ImportedNode, stamp: NodeStamp, childrenCount: Int, children: [Key]?) {
+        self.contents = contents
+        self.stamp = stamp
+        self.childrenCount = childrenCount
+        self.children = children
+    }
+}
+
+package enum NodeReading: Sendable {
+    case node(FoundNode)
+    case ephemeral(NodeStamp)
+    case missing
+    case unreadable(String)
+}
+
+package struct NodeVisit: Sendable {
+    package let key: Key
+    package let listsChildren: Bool
+
+    package init(_ key: Key, listsChildren: Bool) {
+        self.key = key
+        self.listsChildren = listsChildren
+    }
+}
+
+/// A watch's notification.
+package struct NodeNotice: Sendable {
+    package enum Kind: Int32, Sendable { case created = 1, deleted, changed }
+
+    package let kind: Kind
+    package let key: Key
+
+    package init(_ kind: Kind, _ key: Key) {
+        self.kind = kind
+        self.key = key
+    }
+}
+
+/// What a source has told since it was last asked. It never tells of ACLs, and need not tell anything.
+package struct TreeNews: Sendable {
+    /// The source's zxid, at some moment of the call.
+    package var head: UInt64
+    package var notices: [NodeNotice]
+    /// Whether its watch was interrupted.
+    package var hasGap: Bool
+
+    package init(head: UInt64, notices: [NodeNotice], hasGap: Bool) {
+        self.head = head
+        self.notices = notices
+        self.hasGap = hasGap
+    }
+}
+
+/// The tree that is copied. It can only be read as it is now.
+package protocol TreeSource {
+    func news() throws(CopyFailure) -> TreeNews
+    func read(_ visits: [NodeVisit]) throws(CopyFailure) -> [NodeReading]
+    /// Returns `nil` for a node that is missing or cannot be read.
+    func stamps(of keys: [Key]) throws(CopyFailure) -> [NodeStamp?]
+}
+
+package struct NodeWrite: Sendable {
+    /// Its sequence counter is at least that of `held`.
+    package let wanted: ImportedNode
+    package let held: ImportedNode?
+}
+
+/// The tree that is written to. A write that has failed may have taken effect in part, or may yet do so.
+package protocol TreeTarget {
+    /// How far one write may raise a sequence counter.
+    var sequenceStepMax: UInt64 { get }
+
+    /// Claims the target, or takes over from an earlier run.
+    /// - Parameter children: those of the source's top.
+    func begin(at position: UInt64, children: [Key]) throws(CopyFailure)
+    /// Sees to it that later writes get higher zxids than the source has reached.
+    func outrun(_ position: UInt64) throws(CopyFailure)
+    func read(_ visits: [NodeVisit]) throws(CopyFailure) -> [NodeReading]
+    /// Returns why the target cannot hold this node.
+    func misfit(_ node: ImportedNode) -> String?
+    /// Whether `held` is all that this target can keep of `wanted`, apart from the sequence counter.
+    func isCopy(_ held: ImportedNode, of wanted: ImportedNode) -> Bool
+    /// - Parameter writes: each parent before its children.
+    func write(_ writes: [NodeWrite]) throws(CopyFailure)
+    /// - Parameter keys: each parent after its children.
+    func delete(_ keys: [Key]) throws(CopyFailure)
+    /// Hands the target over to its clients. It may be called again after a failure.
+    func finish(at position: UInt64) throws(CopyFailure)
+}
+
+extension Key {
+    /// This key of a copy as a key of the tree in which the copy's top is `top`.
+    package func placed(at top: Key) -> Key { top.isRoot ? self : Key(top.bytes + bytes) }
+}

@@ -228,6 +228,7 @@ final class EtcdCall {
         responseWait = .none
         if let watches = watches.take() { frontEnd.watches.close(watches) }
         onEnd.take()?(status)
+        if mayHaveWritten, status.code == .unavailable { frontEnd.failedWritesCount += 1 }
         if !isAudited, status.isDenial { audit(denial: status) }
         gateway.count(on: channel) { (principal, subject.isEmpty ? nil : (.etcd, subject)) }
         gateway.finish(record, result: Int(status.code.rawValue), in: frontEnd.metrics, on: channel) {

@@ -27,6 +27,8 @@ package final class EtcdFrontEnd: FrontEnd {
     var renewals = RenewalBatch()
     var submissions = SlotTable<Submission>()
     var snapshotsCount = 0
+    /// The writes that got no verdict in time, or found no leader.
+    var failedWritesCount: UInt64 = 0
     private(set) var isStopping = false
     /// Since when the member has had no leader.
     private var leaderlessSince: UInt64?
@@ -266,20 +268,5 @@ package final class EtcdFrontEnd: FrontEnd {
             sweepSteps -= 1
         }
         if unswept.isEmpty { unswept = [] }
-    }
-
-    package func writeMetrics(to page: inout MetricsText) {
-        page.add(.gauge, "concord_etcd_calls", ledger.callsCount, "Open calls of etcd clients, including streams.")
-        page.add(.gauge, "concord_etcd_watches", watches.count, "Watches of etcd clients.")
-        page.add(.counter, "concord_etcd_events_total", watches.eventsCount, "Events sent to etcd clients.")
-        page.begin(.counter, "concord_etcd_requests_total", "Finished etcd calls by method and gRPC code.")
-        metrics.writeCounts(to: &page) { route, code in
-            [
-                ("method", EtcdMethod.allCases[route].name),
-                ("code", "\(GRPCStatus.Code(rawValue: UInt8(code)) ?? .unknown)"),
-            ]
-        }
-        page.begin(.histogram, "concord_etcd_request_duration_seconds", "Time from an etcd request to its response.")
-        metrics.writeDurations(to: &page) { [("method", EtcdMethod.allCases[$0].name)] }
     }
 }

@@ -26,6 +26,7 @@ package struct FrontEnds {
     package let zooKeeper: ZooKeeperFrontEnd
     /// Keeps the connections of Consul's clients.
     package let consul: HTTPFrontEnd
+    package let etcd: EtcdFrontEnd
     /// A front end that is not served still has its metrics.
     package let all: [any FrontEnd]
     /// Those that the owner must add to the gateway.
@@ -36,7 +37,7 @@ package struct FrontEnds {
         own.datacenter = settings.consul.datacenter
         own.ownHost = settings.consul.ownHost
         http = HTTPFrontEnd(Endpoints(settings: own), gateway)
-        let etcd = EtcdFrontEnd(settings: settings.etcd, gateway)
+        etcd = EtcdFrontEnd(settings: settings.etcd, gateway)
         zooKeeper = ZooKeeperFrontEnd(settings: settings.zooKeeper, gateway)
         let catalog = ConsulFrontEnd(settings: settings.consul, gateway)
         consul = HTTPFrontEnd(endpoints, gateway, service: catalog)

@@ -14,13 +14,16 @@ package final class Channel {
     package struct Origin: Sendable {
         /// The client's IP address, if it has one.
         package var address: String?
+        /// The client's port, or 0.
+        package var port: UInt16
         /// Whether the client has all rights, because it could open the admin socket.
         package var isAdmin: Bool
         /// The limit beyond which the connection was accepted. It lasts only long enough for one urgent request.
         package var excess: OverloadReason?
 
-        package init(address: String?, isAdmin: Bool = false, excess: OverloadReason? = nil) {
+        package init(address: String?, port: UInt16 = 0, isAdmin: Bool = false, excess: OverloadReason? = nil) {
             self.address = address
+            self.port = port
             self.isAdmin = isAdmin
             self.excess = excess
         }

@@ -131,11 +131,13 @@ extension ZooKeeperFrontEnd {
 
     private func clients(withSessions: Bool) -> String {
         connections.values.sorted { $0.id < $1.id }.map { connection in
-            var details = "queued=\(connection.queue.count)"
+            let (received, sent) = connection.packets
+            var details = "queued=\(connection.queue.count),recved=\(received),sent=\(sent)"
             if withSessions, let session = connection.attachment?.session {
                 details += ",sid=0x\(String(session.rawValue, radix: 16)),to=\(connection.timeoutMilliseconds)"
             }
-            return " /\(connection.address)[\(connection.channel.wantsInput ? 1 : 0)](\(details))\n"
+            let address = "\(connection.address):\(connection.channel.origin.port)"
+            return " /\(address)[\(connection.channel.wantsInput ? 1 : 0)](\(details))\n"
         }.joined()
     }
 }

@@ -56,6 +56,8 @@ final class ZooKeeperConnection {
     var queue: ArraySlice<Pending> = []
     /// The notifications that wait for the replies to earlier writes, so that a client learns of both in their order.
     private var held: ArraySlice<(revision: Revision, packet: [UInt8])> = []
+    /// What `stat` and `cons` show of this connection.
+    var packets: (received: UInt64, sent: UInt64) = (0, 0)
     var hasGreeted = false
     /// Whether a command of this connection is on its way through the log, or the worker answers a read. There is never
     /// more than one of these, which keeps the requests in order.

@@ -77,6 +77,7 @@ extension ZooKeeperFrontEnd {
 
     /// Counts a request that has been answered.
     func finish(_ pending: ZooKeeperConnection.Pending, _ error: ZooKeeperError?, on connection: ZooKeeperConnection) {
+        connection.packets.sent += 1
         counters.countReply(after: now - (pending.call.startNanoseconds ?? 0) / 1_000_000)
         var path: [UInt8] {
             if case .write(let steps, _) = pending.request { return steps.first?.path ?? [] }

@@ -115,6 +115,7 @@ extension ZooKeeperFrontEnd {
         connection.send(notification: writer.bytes, of: revision)
         counters.notifications += 1
         counters.packetsSent += 1
+        connection.packets.sent += 1
         gateway.markDirty(connection.channel)
     }
 }

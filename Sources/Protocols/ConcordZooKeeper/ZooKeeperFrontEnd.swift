@@ -275,6 +275,7 @@ package final class ZooKeeperFrontEnd: FrontEnd {
         connection.hasGreeted = true
         connection.heardAt = now
         connection.deservesRenewal = true
+        connection.packets.received += 1
         counters.packetsReceived += 1
         if isRenewalDue(connection) { renew(connection) }
     }

@@ -61,10 +61,31 @@ int concord_certificates_match_key(concord_certificates *list, concord_key *key)
     return X509_check_private_key(sk_X509_value(list, 0), key) == 1;
 }
 
+// An X.509-SVID has exactly one URI, which is its SPIFFE ID.
+static int spiffe_id(X509 *certificate, uint8_t *name, int capacity) {
+    static const char scheme[] = "spiffe://";
+    GENERAL_NAMES *all = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
+    ASN1_IA5STRING *uri = NULL;
+    int uris_count = 0;
+    for (int index = 0; index < sk_GENERAL_NAME_num(all); index++) {
+        GENERAL_NAME *entry = sk_GENERAL_NAME_value(all, index);
+        if (entry->type != GEN_URI) continue;
+        uri = entry->d.uniformResourceIdentifier;
+        uris_count++;
+    }
+    int count = uris_count == 1 ? ASN1_STRING_length(uri) : -1;
+    if (count < (int)sizeof scheme || count > capacity || memcmp(ASN1_STRING_get0_data(uri), scheme, sizeof scheme - 1))
+        count = -1;
+    if (count > 0) memcpy(name, ASN1_STRING_get0_data(uri), (size_t)count);
+    GENERAL_NAMES_free(all);
+    return count;
+}
+
 int concord_certificate_name(concord_certificates *list, int index, uint8_t *name, int capacity) {
     X509_NAME *subject = X509_get_subject_name(sk_X509_value(list, index));
     int position = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
-    if (position < 0 || X509_NAME_get_index_by_NID(subject, NID_commonName, position) >= 0) return -1;
+    if (position < 0) return spiffe_id(sk_X509_value(list, index), name, capacity);
+    if (X509_NAME_get_index_by_NID(subject, NID_commonName, position) >= 0) return -1;
     unsigned char *text = NULL;
     int count = ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, position)));
     if (count > capacity) count = -1;

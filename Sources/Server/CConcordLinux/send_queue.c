@@ -7,6 +7,12 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
+uint32_t concord_round_trip_us(int descriptor) {
+    struct tcp_info info = {0};
+    socklen_t size = sizeof info;
+    return getsockopt(descriptor, IPPROTO_TCP, TCP_INFO, &info, &size) < 0 ? 0 : info.tcpi_rtt;
+}
+
 struct concord_send_queue concord_read_send_queue(int descriptor) {
     struct tcp_info info = {0};
     socklen_t size = sizeof info;

@@ -119,13 +119,17 @@ int concord_connect_result(int descriptor) {
     return -error;
 }
 
+static int port_of(const struct sockaddr_storage *storage) {
+    if (storage->ss_family == AF_INET) return ntohs(((const struct sockaddr_in *)storage)->sin_port);
+    if (storage->ss_family == AF_INET6) return ntohs(((const struct sockaddr_in6 *)storage)->sin6_port);
+    return -EAFNOSUPPORT;
+}
+
 int concord_local_port(int descriptor) {
     struct sockaddr_storage storage;
     socklen_t length = sizeof storage;
     if (getsockname(descriptor, (struct sockaddr *)&storage, &length) < 0) return -errno;
-    if (storage.ss_family == AF_INET) return ntohs(((struct sockaddr_in *)&storage)->sin_port);
-    if (storage.ss_family == AF_INET6) return ntohs(((struct sockaddr_in6 *)&storage)->sin6_port);
-    return -EAFNOSUPPORT;
+    return port_of(&storage);
 }
 
 int concord_remote_host(int descriptor, uint8_t *text, int capacity) {
@@ -135,10 +139,11 @@ int concord_remote_host(int descriptor, uint8_t *text, int capacity) {
     if (storage.ss_family != AF_INET && storage.ss_family != AF_INET6) return -EAFNOSUPPORT;
     // An IPv4 client has the same address on every kind of listener.
     struct in6_addr *host = &((struct sockaddr_in6 *)&storage)->sin6_addr;
+    int port = port_of(&storage);
     if (storage.ss_family == AF_INET6 && IN6_IS_ADDR_V4MAPPED(host))
-        return inet_ntop(AF_INET, &host->s6_addr[12], (char *)text, (socklen_t)capacity) ? 0 : -errno;
+        return inet_ntop(AF_INET, &host->s6_addr[12], (char *)text, (socklen_t)capacity) ? port : -errno;
     int error = getnameinfo((struct sockaddr *)&storage, length, (char *)text, (socklen_t)capacity, NULL, 0, NI_NUMERICHOST);
-    return error ? -EINVAL : 0;
+    return error ? -EINVAL : port;
 }
 
 int concord_tune_keepalive(int descriptor, int idle_seconds, int interval_seconds, int count, int user_timeout_ms) {

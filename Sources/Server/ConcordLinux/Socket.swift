@@ -111,6 +111,9 @@ package struct StreamSocket: ~Copyable, Sendable {
         return (Int(queue.unacknowledged_bytes), Int(queue.unsent_bytes), Int(queue.least_round_trip_us))
     }
 
+    /// The kernel's smoothed round trip, or 0 if it does not tell.
+    package var roundTripMicroseconds: UInt64 { UInt64(concord_round_trip_us(descriptor.number)) }
+
     /// Makes `send` block once about this many bytes wait in the kernel. Those that are on their way do not count.
     package func limitUnsentBytes(to count: Int) throws(SystemError) {
         _ = try checked(concord_limit_unsent(descriptor.number, Int32(clamping: count)), "limit the unsent bytes")

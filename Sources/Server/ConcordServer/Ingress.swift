@@ -3,6 +3,7 @@ internal import ConcordConsul
 internal import ConcordDNS
 internal import ConcordDrivers
 internal import ConcordEndpoints
+internal import ConcordEtcd
 internal import ConcordFrontEnds
 internal import ConcordGateway
 internal import ConcordLinux
@@ -13,6 +14,8 @@ final class Ingress {
     let gateway: Gateway
     private(set) var ports: [any Port] = []
     let http: HTTPFrontEnd
+    /// `nil` without `--etcd`.
+    let servedEtcd: EtcdFrontEnd?
     let auditLog: AuditLog?
     /// A front end without a port gets no turns, but still has its metrics.
     private(set) var frontEnds: [any FrontEnd] = []
@@ -32,6 +35,7 @@ final class Ingress {
         portNumbers = [listener.port]
         let all = FrontEnds(endpoints, Ingress.settings(configuration, endpoints, peerAddress: peerAddress), gateway)
         http = all.http
+        servedEtcd = configuration.servesEtcd ? all.etcd : nil
         frontEnds = all.all
         all.served.forEach(gateway.add)
         auditLog = try Server.openAuditLog(configuration.access, log: log)

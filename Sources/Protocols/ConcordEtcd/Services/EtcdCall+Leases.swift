@@ -121,7 +121,10 @@ extension EtcdCall {
                 case .success(let renewal):
                     var answer = start
                     // The leader's margin is not the client's to count on.
-                    answer.add(3, min(renewal.remainingMilliseconds / 1000, renewal.grantedSeconds - 1))
+                    let ttl = renewal.grantedSeconds * 1000
+                    let margin = LeaseOperation.lifetime(ofTTL: ttl) - ttl
+                    let left = renewal.remainingMilliseconds - min(margin, renewal.remainingMilliseconds)
+                    answer.add(3, min(left / 1000, renewal.grantedSeconds - 1))
                     answer.add(4, renewal.grantedSeconds)
                     if withKeys { addKeys(of: lease, id: id, to: answer) } else { reply(answer) }
                 }

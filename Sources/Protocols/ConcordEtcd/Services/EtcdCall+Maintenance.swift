@@ -13,10 +13,12 @@ extension EtcdCall {
     func maintain(_ request: ProtoFields, _ state: StateMachine) throws(GRPCStatus) {
         switch method {
         case .check:
+            // etcd registers only the empty name, which stands for the whole server.
+            guard request.bytes(1).isEmpty else { throw GRPCStatus(.notFound, "unknown service") }
             var answer = Response()
             answer.add(1, gateway.member.isHealthy ? 1 : 2)
             reply(answer)
-        case .snapshot: sendSnapshot()
+        case .snapshot: sendSnapshot(state)
         case .moveLeader:
             let target = state.members.members.first { Int64(truncatingIfNeeded: $0.id) == request.signed(1) }
             authorize(.right(Right(.cluster, .write)), in: state) { [self] _ in
@@ -112,9 +114,15 @@ extension EtcdCall {
 
     // MARK: Snapshots
 
-    /// A stranger must not hold one of the few places while the replica decides.
-    private func sendSnapshot() {
-        authorize(.right(Right(.backups, .read))) { [self] _ in
+    /// A stranger must not hold one of the few places while the replica decides. This member's own state is enough
+    /// to let a caller in, as for any local backup, so that the survivor of a lost majority still gives one.
+    private func sendSnapshot(_ state: StateMachine) {
+        let need = EtcdNeed.right(Right(.backups, .read))
+        // Without a leader no barrier ends, and `etcdctl` would try again for ever.
+        if !gateway.member.hasLeader, !gateway.member.access.isCatchingUp, let denial = denial(of: need, in: state) {
+            return end(denial)
+        }
+        authorize(need, in: state) { [self] _ in
             guard frontEnd.snapshotsCount < CallLimits.snapshotsMax else { return refuse(.waits) }
             frontEnd.snapshotsCount += 1
             onEnd = { [frontEnd] _ in frontEnd.snapshotsCount -= 1 }

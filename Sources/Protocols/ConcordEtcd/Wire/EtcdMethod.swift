@@ -44,7 +44,7 @@ enum EtcdMethod: Int, CaseIterable, Sendable {
             }
         })
 
-    private var service: String {
+    var service: String {
         switch description.route.prefix(while: { $0 != "/" }) {
         case "kv": "etcdserverpb.KV"
         case "watch": "etcdserverpb.Watch"
@@ -93,7 +93,7 @@ enum EtcdMethod: Int, CaseIterable, Sendable {
         case .snapshot: ("maintenance/snapshot", .empty, .snapshotResponse)
         case .moveLeader: ("maintenance/transfer-leadership", .moveLeaderRequest, .onlyHeader)
         case .downgrade: ("maintenance/downgrade", .empty, .empty)
-        case .check: ("health/check", .empty, .healthResponse)
+        case .check: ("health/check", .healthRequest, .healthResponse)
         case .authEnable: ("auth/enable", .empty, .onlyHeader)
         case .authDisable: ("auth/disable", .empty, .onlyHeader)
         case .authStatus: ("auth/status", .empty, .authStatusResponse)

@@ -6,7 +6,7 @@ enum MessageType: Int, CaseIterable, Sendable {
     case watchRequest, watchCreation, watchCancellation, watchResponse
     case grantRequest, leaseID, leaseResponse, timeToLiveRequest, timeToLiveResponse, leasesResponse
     case member, membersRequest, membersResponse, statusResponse, hashResponse, snapshotResponse, moveLeaderRequest
-    case alarm, alarmRequest, alarmResponse, healthResponse
+    case alarm, alarmRequest, alarmResponse, healthRequest, healthResponse
     case userRequest, userOptions, grantRoleRequest, revokeRoleRequest, roleRequest, permission
     case grantPermissionRequest, revokePermissionRequest
     case tokenResponse, authStatusResponse, rolesResponse, usersResponse, permissionsResponse
@@ -182,6 +182,7 @@ enum MessageType: Int, CaseIterable, Sendable {
                 one(3, "alarm", alarmKind),
             ]
         case .alarmResponse: [headerField, many(2, "alarms", .message(.alarm))]
+        case .healthRequest: [one(1, "service", .text)]
         case .healthResponse: [one(1, "status", .choice(["UNKNOWN", "SERVING", "NOT_SERVING"]))]
         default: nil
         }

@@ -45,6 +45,7 @@ int concord_reconnect(int descriptor, const uint8_t *address, int length);
 // Returns 0 if a pending connect has succeeded.
 int concord_connect_result(int descriptor);
 int concord_local_port(int descriptor);
+// Returns the port.
 int concord_remote_host(int descriptor, uint8_t *text, int capacity);
 typedef struct {
     uint64_t opaque[12];
@@ -57,6 +58,7 @@ struct concord_send_queue {
     uint32_t unacknowledged_bytes, unsent_bytes, least_round_trip_us;
 };
 struct concord_send_queue concord_read_send_queue(int descriptor);
+uint32_t concord_round_trip_us(int descriptor);
 int concord_limit_unsent(int descriptor, int bytes);
 int64_t concord_send(int descriptor, const void *bytes, size_t count);
 int64_t concord_receive(int descriptor, void *bytes, size_t count);

@@ -24,7 +24,7 @@ concord_certificates *concord_certificates_parse(const uint8_t *pem, int count);
 void concord_certificates_free(concord_certificates *list);
 int concord_certificates_count(concord_certificates *list);
 int concord_certificates_match_key(concord_certificates *list, concord_key *key);
-// Fails unless the subject has exactly one common name.
+// Writes the only common name of the subject, or the SPIFFE ID of a certificate that has no common name.
 int concord_certificate_name(concord_certificates *list, int index, uint8_t *name, int capacity);
 // Writes the whole subject in the form of RFC 2253.
 int concord_certificate_subject(concord_certificates *list, int index, uint8_t *text, int capacity);

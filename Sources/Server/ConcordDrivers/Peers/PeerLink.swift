@@ -1,6 +1,6 @@
 internal import ConcordBytes
 internal import ConcordLinux
-internal import ConcordRaft
+package import ConcordRaft
 package import ConcordReplica
 
 /// The outbound link to one peer address, which is redialled with exponential backoff.
@@ -22,6 +22,8 @@ final class PeerLink {
     var lastIdentity: PeerIdentity?
     /// Set while checking whether the peer has died, after its inbound connection closed.
     var probe: PeerProbe?
+    /// The attempts to reach the peer that have failed.
+    private(set) var failuresCount: UInt64 = 0
     /// The results of the last name lookup, which are dialled in order.
     private var resolved: [SocketAddress] = []
     private var nextAddress = 0
@@ -54,6 +56,7 @@ final class PeerLink {
     /// disconnected at the same moment do not retry in lockstep.
     func planRedial(now: UInt64, random: inout SeededRandom) {
         outbound = nil
+        failuresCount += 1
         nextDial = now + backoff / 2 + random.below(backoff / 2 + 1)
         backoff = min(backoff * 2, ServerLimits.redialMillisecondsMax)
     }
@@ -72,6 +75,15 @@ final class PeerLink {
 }
 
 extension PeerNetwork {
+    /// The links that have ever reached a member. One that is down has no round trip.
+    package var linkFigures: [(peer: MemberID, failuresCount: UInt64, roundTripMicroseconds: UInt64?)] {
+        links.compactMap { link in
+            guard !link.isDismissal, let peer = link.lastIdentity else { return nil }
+            let outbound = link.outbound?.identity == nil ? nil : link.outbound
+            return (peer.id, link.failuresCount, outbound?.socket.roundTripMicroseconds)
+        }
+    }
+
     /// The lanes that wait for their links.
     package var backlogs: [PeerBacklog] {
         var backlogs: [PeerBacklog] = []

@@ -88,10 +88,12 @@ package final class StreamPort: Port {
     package func acceptAll() { listener.acceptAll(now: gateway.now, log: log) { accept($0) } }
 
     private func accept(_ socket: consuming StreamSocket) {
-        let address = socket.remoteHost?.description
+        let remote = socket.remoteEnd
+        let address = remote?.host.description
         if limits.evictsIdle, links.count >= limits.connectionsMax { evictIdle() }
         let isCrowded = address.map { addresses[$0, default: 0] >= limits.connectionsPerAddress ?? .max } ?? false
-        let origin = Channel.Origin(address: address, isAdmin: isAdmin, excess: isCrowded ? .address : nil)
+        let origin = Channel.Origin(
+            address: address, port: remote?.port ?? 0, isAdmin: isAdmin, excess: isCrowded ? .address : nil)
         let key = links.reserve()
         guard (try? listener.poller.loop.watch(socket.number, token: token(key), interest: .readable)) != nil else {
             return links.remove(key)

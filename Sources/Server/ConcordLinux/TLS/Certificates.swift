@@ -4,7 +4,7 @@ internal import CConcordLinux
 
 /// The facts of an X.509 certificate that Concord uses.
 package struct Certificate: Equatable, Sendable {
-    /// The subject's common name, if it has exactly one.
+    /// The subject's common name, if it has exactly one. If it has none, the SPIFFE ID.
     package let name: String?
     /// The whole subject, in the form of RFC 2253.
     let subject: [UInt8]?

@@ -87,7 +87,7 @@ internal import CConcordLinux
 
 /// The other side of a connection, according to its verified certificate.
 package struct TLSPeer: Sendable {
-    /// The certificate's common name.
+    /// The certificate's common name, or else its SPIFFE ID.
     package let name: String?
     package let subject: [UInt8]?
     /// When the first certificate of its chain expires, in Unix seconds.

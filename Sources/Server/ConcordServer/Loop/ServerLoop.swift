@@ -113,7 +113,7 @@ final class ServerLoop: MemberOwner {
         peers.credentials.tls = tls.peers
         signals.loopDidStart()
         ingress.renderMetrics { [unowned self] in
-            Array(MetricsPage(metrics, ingress, replica, certificates: tls.expiries).text.utf8)
+            Array(MetricsPage(metrics, ingress, replica, peers, certificates: tls.expiries).text.utf8)
         }
         awaitClusterToJoin()
     }

@@ -17,6 +17,8 @@ final class Metrics {
     var longestTurnWorkNanoseconds: UInt64 = 0
     var oldestLocks = OldestLocks()
     var logSyncs = DurationHistogram()
+    /// Each scrape adds one sample for each peer.
+    var roundTrips: [MemberID: DurationHistogram] = [:]
     private(set) var commits = DurationHistogram()
     private(set) var leaderChanges: UInt64 = 0
     private var leaderTerm = Term.zero

@@ -1,6 +1,7 @@
 internal import ConcordAPI
 internal import ConcordDrivers
 internal import ConcordEndpoints
+internal import ConcordEtcd
 internal import ConcordGateway
 internal import ConcordLinux
 internal import ConcordModel
@@ -15,7 +16,10 @@ struct MetricsPage {
     private let status: StatusView
     private let gauges: ReplicaGauges
 
-    init(_ metrics: Metrics, _ ingress: Ingress, _ replica: Replica, certificates: [(port: String, seconds: Int64)]) {
+    init(
+        _ metrics: Metrics, _ ingress: Ingress, _ replica: Replica, _ peers: PeerNetwork,
+        certificates: [(port: String, seconds: Int64)]
+    ) {
         self.metrics = metrics
         status = replica.status
         gauges = replica.gauges
@@ -30,6 +34,10 @@ struct MetricsPage {
         addMember(isReady: ingress.gateway.member.isHealthy)
         page.begin(.gauge, "concord_certificate_expiry_timestamp_seconds", "When a port's certificate expires.")
         for (port, seconds) in certificates { page.sample(seconds, [("port", port)]) }
+        if let etcd = ingress.servedEtcd {
+            etcd.writeMetricsOfEtcd(to: &page)
+            page.addMetricsOfEtcd(status, metrics, peers)
+        }
     }
 
     var text: String { page.text }

@@ -97,14 +97,13 @@ extension EtcdScenario {
     }
 
     private func describeLease(_ id: Int64, withKeys: Bool) throws {
-        try call(.lease("TimeToLive"), WireMessage().with(1, "ID", id).with(2, "keys", withKeys)) { exchange in
+        try call(.lease("TimeToLive"), WireMessage().with(1, "ID", id).with(2, "keys", withKeys)) { _ in
             let keys = withKeys ? keys(of: id) : []
             try users.require(caller, reads: keys.map { EtcdRange($0) })
             guard let (seconds, since) = facts.leases[id] else { return header().with(2, "ID", id).with(3, "TTL", -1) }
-            // The rest may include the leader's margin of 3 %, but is less than the whole.
-            let (left, passed) = (exchange.next.number(3, "TTL"), Int64(cluster.replicaTime - since))
-            let bounds = [seconds * 1000, seconds * 1030 + 1].map { min(($0 - passed) / 1000, seconds - 1) }
-            let start = header().with(2, "ID", id).with(3, "TTL", min(max(left, bounds[0]), bounds[1]))
+            // The rest leaves out the leader's margin of 3 %, and is less than the whole.
+            let left = max(seconds * 1000 - Int64(cluster.replicaTime - since), 0) / 1000
+            let start = header().with(2, "ID", id).with(3, "TTL", min(left, seconds - 1))
             return keys.reduce(start.with(4, "grantedTTL", seconds)) { $0.with(5, "keys[]", $1) }
         }
     }

@@ -92,8 +92,9 @@ extension ZooKeeperEpisode {
             disconnect(link)
             deaf.mustBeClosed = false
             let asking = accept()
-            let ended = " /\(deaf.address)[1](queued=0,sid=0x\(String(deaf.session.id, radix: 16)),to=30000)\n"
-            try ask("cons", on: asking, expecting: ended + " /\(asking.address)[1](queued=1)\n\n")
+            let session = "sid=0x\(String(deaf.session.id, radix: 16)),to=30000"
+            let ended = " /\(deaf.address):0[1](queued=0,recved=3,sent=3,\(session))\n"
+            try ask("cons", on: asking, expecting: ended + " /\(asking.address):0[1](queued=1,recved=1,sent=0)\n\n")
             deaf.mustBeClosed = true
             listen(on: deaf)
         default:

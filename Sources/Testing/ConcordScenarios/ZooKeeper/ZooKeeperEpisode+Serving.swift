@@ -118,7 +118,8 @@ extension ZooKeeperEpisode {
                 "Latency min/avg/max: \(low)/\(average)/\(high)\nReceived: \(received)\nSent: \(sent)\nConnections: 2\n"
                 + "Outstanding: 0\nZxid: 0x\(String(revision, radix: 16))\nMode: \(mode)\nNode count: 3\n"
             func clients(_ session: String) -> String {
-                " /\(link.address)[1](queued=0\(session))\n /\(asking.address)[1](queued=1)\n\n"
+                " /\(link.address):0[1](queued=0,recved=4,sent=\(4 + counts.notifications)\(session))\n"
+                    + " /\(asking.address):0[1](queued=1,recved=1,sent=0)\n\n"
             }
             let monitor: [(String, Any)] = [
                 ("version", version), ("server_state", mode), ("avg_latency", average), ("max_latency", high),

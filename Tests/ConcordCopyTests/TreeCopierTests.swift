@@ -68,9 +68,10 @@ import Testing
         for number in 0..<100 { create("/\(number)") }
         var copier = try following()
         copier.goal = .finish
+        let key = Key(text: "/99")
         var hasComplained = false
         for _ in 0..<50 {
-            if isOfACLs { world.source.set(.root, acl: Self.readOnly) } else { world.source.set(.root, value: []) }
+            if isOfACLs { world.source.set(key, acl: Self.readOnly) } else { world.source.set(key, value: []) }
             try world.run(&copier, steps: 1)
             hasComplained = hasComplained || copier.progress.awaitsWriters
         }

@@ -125,7 +125,7 @@ final class TreeWorld {
             return visits.map(world.target.read)
         }
 
-        func write(_ writes: [NodeWrite]) throws(CopyFailure) {
+        func write(_ writes: [MirroredWrite]) throws(CopyFailure) {
             try world.change { [tree = world.target] in
                 writes.map(\.wanted).allSatisfy { wanted in
                     guard let held = tree.nodes[wanted.key]?.contents else { return tree.create(wanted) }

@@ -83,7 +83,7 @@ package final class EnsembleTarget: TreeTarget {
         held.value == wanted.value && held.acl == wanted.acl
     }
 
-    package func write(_ writes: [NodeWrite]) throws(CopyFailure) {
+    package func write(_ writes: [MirroredWrite]) throws(CopyFailure) {
         var steps: [Step] = []
         var aclChanges: [Step] = []
         for write in writes {

@@ -92,7 +92,7 @@ package protocol TreeSource {
     func stamps(of keys: [Key]) throws(CopyFailure) -> [NodeStamp?]
 }
 
-package struct NodeWrite: Sendable {
+package struct MirroredWrite: Sendable {
     /// Its sequence counter is at least that of `held`.
     package let wanted: ImportedNode
     package let held: ImportedNode?
@@ -114,7 +114,7 @@ package protocol TreeTarget {
     /// Whether `held` is all that this target can keep of `wanted`, apart from the sequence counter.
     func isCopy(_ held: ImportedNode, of wanted: ImportedNode) -> Bool
     /// - Parameter writes: each parent before its children.
-    func write(_ writes: [NodeWrite]) throws(CopyFailure)
+    func write(_ writes: [MirroredWrite]) throws(CopyFailure)
     /// - Parameter keys: each parent after its children.
     func delete(_ keys: [Key]) throws(CopyFailure)
     /// Hands the target over to its clients. It may be called again after a failure.

@@ -7,7 +7,7 @@ internal import ConcordModel
 struct TreeMirror<Source: TreeSource, Target: TreeTarget> {
     /// What one batch of visits has decided.
     private struct Plan {
-        var writes: [NodeWrite] = []
+        var writes: [MirroredWrite] = []
         var copied: [Key: NodeStamp] = [:]
         var removed: [Key] = []
     }
@@ -150,7 +150,7 @@ struct TreeMirror<Source: TreeSource, Target: TreeTarget> {
         let isCopy = held.map { target.isCopy($0.contents, of: wanted) } ?? false
         if !isCopy, isUnchanged { differences = (differences.count + 1, key) }
         if !isCopy || wanted.nextSequence > heldSequence {
-            plan.writes.append(NodeWrite(wanted: wanted, held: held?.contents))
+            plan.writes.append(MirroredWrite(wanted: wanted, held: held?.contents))
         }
         var stamp = found.stamp
         if let children = found.children {

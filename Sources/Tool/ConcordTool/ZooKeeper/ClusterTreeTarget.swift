@@ -116,7 +116,7 @@
             return held == wanted
         }
 
-        func write(_ writes: [NodeWrite]) throws(CopyFailure) {
+        func write(_ writes: [MirroredWrite]) throws(CopyFailure) {
             try checkMarker()
             let names = try newNames(among: writes.map(\.wanted.key))
             if !names.isEmpty { try writeMarker(adding: names) }

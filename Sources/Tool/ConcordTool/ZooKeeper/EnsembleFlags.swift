@@ -16,25 +16,31 @@ struct EnsembleFlags {
     let certificateFile: OptionalFlag<String>
     let keyFile: OptionalFlag<String>
 
-    static let source = EnsembleFlags(side: "source")
-    static let target = EnsembleFlags(side: "target")
+    static let source = EnsembleFlags(
+        of: "source", jaas: "source-jaas-file", service: "source-service", tls: "source-tls", ca: "source-ca-file",
+        certificate: "source-cert-file", key: "source-key-file")
+    static let target = EnsembleFlags(
+        of: "target", jaas: "target-jaas-file", service: "target-service", tls: "target-tls", ca: "target-ca-file",
+        certificate: "target-cert-file", key: "target-key-file")
     static let digestFile = OptionalFlag(
         "digest-file", environment: "CONCORD_ZOOKEEPER_DIGEST_FILE", .path(),
         help: "A file with one USER:PASSWORD per line, for ZooKeeper's digest scheme. Without it, they are taken from "
             + "CONCORD_ZOOKEEPER_DIGEST.")
 
-    private init(side: String) {
+    private init(
+        of side: String, jaas: String, service: String, tls: String, ca: String, certificate: String, key: String
+    ) {
         jaasFile = OptionalFlag(
-            "\(side)-jaas-file", .path(), help: "A JAAS file whose section Client logs in with Kerberos or DIGEST-MD5.")
-        service = Flag(
-            "\(side)-service", .text.named("NAME"), default: "zookeeper",
+            jaas, .path(), help: "A JAAS file whose section Client logs in with Kerberos or DIGEST-MD5.")
+        self.service = Flag(
+            service, .text.named("NAME"), default: "zookeeper",
             help: "The first part of the servers' Kerberos principals.")
-        usesTLS = Switch("\(side)-tls", help: "Connect to ZooKeeper with TLS. The next three flags imply this.")
+        usesTLS = Switch(tls, help: "Connect to ZooKeeper with TLS. The next three flags imply this.")
         caFile = OptionalFlag(
-            "\(side)-ca-file", .path(),
+            ca, .path(),
             help: "The authorities that verify the \(side). Defaults to those of the system.")
-        certificateFile = OptionalFlag("\(side)-cert-file", .path(), help: "A client certificate for the \(side).")
-        keyFile = OptionalFlag("\(side)-key-file", .path(), help: "The private key of --\(side)-cert-file.")
+        certificateFile = OptionalFlag(certificate, .path(), help: "A client certificate for the \(side).")
+        keyFile = OptionalFlag(key, .path(), help: "The private key of --\(certificate).")
     }
 
     var all: [any FlagProtocol] { [Self.digestFile, jaasFile, service, usesTLS, caFile, certificateFile, keyFile] }

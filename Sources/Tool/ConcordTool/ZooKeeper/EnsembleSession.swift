@@ -151,6 +151,7 @@
             private let scratch = ScratchBuffer()
             private var input = ByteQueue()
             private var lastXid: Int32 = 0
+            private var isWatching = false
 
             init(to server: HostAndPort, tls: TLSContext?, within milliseconds: UInt64) throws(CopyFailure) {
                 do { stream = try .connect(to: server, tls: tls, timeoutMilliseconds: milliseconds) } catch {
@@ -222,6 +223,7 @@
                     lastXid = lastXid % .max + 1
                     let xid = request.code == .ping ? Self.pingXid : lastXid
                     xids.append(xid)
+                    if request.code == .addWatch { isWatching = true }
                     writer.writePacket {
                         $0.writeInt(xid)
                         $0.writeInt(request.code.rawValue)
@@ -236,7 +238,8 @@
             private func reply(to xid: Int32, within milliseconds: UInt64) throws(CopyFailure) -> EnsembleReply {
                 var reader = try receive(bytesMax: ImportLimits.replyBytesMax, within: milliseconds)
                 var received = try? reader.readInt()
-                while received == Self.notificationXid, (try? (reader.readLong(), reader.readInt())) != nil {
+                while isWatching, received == Self.notificationXid, (try? (reader.readLong(), reader.readInt())) != nil
+                {
                     guard notifications.count < ImportLimits.notificationsMax else {
                         throw .unavailable("its changes come faster than they are copied")
                     }

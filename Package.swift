@@ -63,7 +63,7 @@ let folders = [
     ],
     "Server": [
         "ConcordServer", "ConcordAgent", "ConcordDrivers", "ConcordProbe", "ConcordLinux", "CConcordLinux",
-        "CConcordAllocator", "CConcordOpenAPI", "ConcordKerberos", "CConcordKerberos", "concordd",
+        "CConcordAllocator", "CConcordManual", "ConcordKerberos", "CConcordKerberos", "concordd",
     ],
     "Client": ["ConcordClient", "ConcordTestKit", "CConcordTasks"],
     "Tool": ["ConcordTool", "ConcordCopy", "ConcordCommandLine", "CConcordProcess", "concord"],
@@ -167,7 +167,7 @@ let package = Package(
         cModule("CConcordLinux", libraries: ["ssl", "crypto"]),
         cModule("CConcordHTTP2", libraries: ["nghttp2"]),
         cModule("CConcordAllocator", libraries: ["mimalloc"]),
-        cModule("CConcordOpenAPI"),
+        cModule("CConcordManual"),
         cModule("CConcordKerberos"),
         cModule("CConcordProcess"),
         cModule("CConcordTasks"),
@@ -256,7 +256,7 @@ let package = Package(
                 "ConcordDrivers", "ConcordEndpoints", "ConcordAPI", "ConcordHTTP", "ConcordLinux", "ConcordBackup",
                 "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes",
                 "ConcordCommandLine", "ConcordDNS", "ConcordZooKeeper", "ConcordGateway", "ConcordProbe",
-                "CConcordOpenAPI", "ConcordEtcd", "ConcordConsul", "ConcordAgent", "ConcordFrontEnds",
+                "CConcordManual", "ConcordEtcd", "ConcordConsul", "ConcordAgent", "ConcordFrontEnds",
                 "ConcordCalendar", "ConcordServiceFiles", "ConcordKerberos",
             ]),
         module(

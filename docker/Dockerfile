@@ -36,6 +36,8 @@ RUN set -eu; \
 
 COPY Sources Sources
 COPY docs/openapi.yaml docs/
+COPY docs/guides/runbooks docs/guides/runbooks
+COPY docs/reference/operations.md docs/reference/security.md docs/reference/
 # Leave out the URLSessionTransport trait: it depends on libcurl, which cannot be linked statically.
 RUN set -eu; \
     options='-c release --traits SocketTransport --static-swift-stdlib -Xlinker -L/static'; \

@@ -30,7 +30,7 @@ import Testing
         // Writes to the terminal, including on platforms without ConcordLinux.
         "Sources/Tool/ConcordCommandLine/Output/StandardStream.swift",
         // Reads the arguments from the kernel, in programs without Foundation.
-        "Sources/Server/ConcordServer/OpenAPIDocument.swift",
+        "Sources/Server/ConcordServer/Manual.swift",
         "Sources/Tool/ConcordCommandLine/Output/TerminalKeys.swift",
         "Sources/Tool/ConcordCommandLine/Program+Arguments.swift",
         // Creates files exclusively and replaces them atomically, which Foundation cannot do.

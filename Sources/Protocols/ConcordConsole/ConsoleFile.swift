@@ -36,6 +36,7 @@ package struct ConsoleFile: Sendable {
         script("/console/guards.js", guardsJS),
         script("/console/access.js", accessJS),
         script("/console/etcd.js", etcdJS),
+        script("/console/consul.js", consulJS),
         script("/console/usage.js", usageJS),
         script("/console/schedules.js", schedulesJS),
     ]

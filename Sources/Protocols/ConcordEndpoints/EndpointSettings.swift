@@ -20,6 +20,8 @@ package struct EndpointSettings: Sendable {
     package var ownHost = "127.0.0.1"
     /// The document at `/openapi.yaml`. Without one, that path is unknown.
     package var openAPI: [UInt8] = []
+    /// Pages of the manual in Markdown, by their URL's path.
+    package var manual: [[UInt8]: [UInt8]] = [:]
     /// The version reported by `GET /v1/version`.
     package var version: String
     package var build: String

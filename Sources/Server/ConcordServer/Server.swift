@@ -216,7 +216,8 @@ package enum Server {
             allowedHosts: configuration.allowedHosts + addresses.names, version: ServerConfiguration.version,
             build: ServerConfiguration.build)
         settings.certificateNames = { [source = tls.clients?.source] in source?.current.hostNames ?? [] }
-        settings.openAPI = OpenAPIDocument.bytes
+        settings.openAPI = Manual.openAPI
+        settings.manual = Manual.pages
         settings.allowedOrigins = configuration.allowedOrigins
         settings.schemes = configuration.tls.schemes
         settings.requiresTokens = configuration.requiresTokens

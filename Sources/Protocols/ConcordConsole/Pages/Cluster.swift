@@ -62,7 +62,16 @@ let clusterJS: StaticString = #"""
     }
 
     const tones = { error: 'bad', warning: 'warn', notice: 'accent' };
-    const finding = ({ severity, text: words, advice }) => notice(tones[severity], text(words), text(advice));
+    // The member serves the pages that advice names. They are plain text, so a heading is found by its words.
+    function manualLink(name) {
+      const [path, anchor] = name.split('#');
+      const place = anchor ? `#:~:text=${encodeURIComponent(`# ${anchor.replaceAll('-', ' ')}`)}` : '';
+      return h('a', { href: path + place, target: '_blank', rel: 'noopener' }, name);
+    }
+
+    const withLinks = (advice) => advice.split(/(?<= )(docs\/[a-z/-]+\.md(?:#[a-z-]+)?)/)
+      .map((part, index) => (index % 2 ? manualLink(part) : text(part)));
+    const finding = ({ severity, text: words, advice }) => notice(tones[severity], text(words), withLinks(advice));
     const busiest = (title, column, rows) => card(title, table([column, 'Requests a second'],
       rows.slice(0, 5).map((row) => [text(row.name), rounded(row.requests_per_second)]), 'No requests'));
 

@@ -20,7 +20,7 @@ let etcdJS: StaticString = #"""
       }
     }
 
-    const shown = (binary) => text(decoded(binary)
+    export const shown = (binary) => text(decoded(binary)
       ?? binary.replace(/[^ -[\]-~]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, '0')}`));
 
     function rangeOf(prefix) {

@@ -3,6 +3,7 @@ let mainJS: StaticString = #"""
     import { accessPage } from './access.js';
     import { invalid, request, sleep } from './api.js';
     import { clusterPage } from './cluster.js';
+    import { consulPage } from './consul.js';
     import { dialog, explain } from './dialogs.js';
     import { address, badge, card, h, notice, table, text, update } from './dom.js';
     import { etcdPage } from './etcd.js';
@@ -27,6 +28,7 @@ let mainJS: StaticString = #"""
       { name: 'guards', title: 'Guards', scope: 'kv', show: guardsPage },
       { name: 'access', title: 'Access', scope: 'auth', show: accessPage },
       { name: 'etcd', title: 'etcd', scope: 'etcd', show: etcdPage },
+      { name: 'consul', title: 'Consul', scope: 'consul', show: consulPage },
       { name: 'schedules', title: 'Schedules', scope: 'locks', show: schedulesPage },
       { name: 'usage', title: 'Usage', scope: 'cluster', show: usagePage },
     ];

@@ -13,7 +13,7 @@ let sessionJS: StaticString = #"""
     // This only decides what to offer. The cluster checks every request itself.
     export const may = (scope, level, path = '/') => !session.identity?.enabled || session.identity.rights.some(
       (right) => right.scope === scope && levels.indexOf(right.level) >= levels.indexOf(level)
-        && (scope === 'etcd' || covers(right.prefix, path))
+        && (['etcd', 'consul'].includes(scope) || covers(right.prefix, path))
         || scope === 'etcd' && right.scope === 'auth' && right.level === 'admin');
 
     // A button that is disabled unless the user has the right [scope, level, path].

@@ -4,15 +4,15 @@ import ConcordConsole
 import ConcordHTTP
 
 extension Endpoints {
-    /// Serves a file of the console or the API's description, or returns `nil` if the path names none. The files hold no
+    /// Serves a file of the console or of the manual, or returns `nil` if the path names none. The files hold no
     /// data of the cluster, so they need no token.
     func console(_ request: HTTPRequest) -> ImmediateReply? {
         // An absolute-form target may omit the root's slash (RFC 9110 §4.2.3).
         let path = request.path.isEmpty ? [UInt8(ascii: "/")] : request.path
-        if path.equals("/openapi.yaml"), !settings.openAPI.isEmpty, request.method == .get || request.method == .head {
+        if request.method == .get || request.method == .head, let (text, type) = document(at: path) {
             return ImmediateReply(
-                status: 200, content: .console(settings.openAPI, type: "application/yaml"), allow: nil,
-                isHead: request.method == .head, keepAlive: request.keepAlive)
+                status: 200, content: .console(text, type: type), allow: nil, isHead: request.method == .head,
+                keepAlive: request.keepAlive)
         }
         guard let file = ConsoleFile.all.first(where: { path.equals($0.path) }) else { return nil }
         guard request.method == .get || request.method == .head else {
@@ -29,6 +29,12 @@ extension Endpoints {
             status: 200,
             content: .console(body.bytes, type: isIntroduction ? "text/plain; charset=utf-8" : file.contentType),
             allow: nil, isHead: request.method == .head, keepAlive: request.keepAlive)
+    }
+
+    private func document(at path: ArraySlice<UInt8>) -> (text: [UInt8], type: StaticString)? {
+        if path.equals("/openapi.yaml"), !settings.openAPI.isEmpty { return (settings.openAPI, "application/yaml") }
+        // Some browsers would save text/markdown to a file instead of showing it.
+        return settings.manual[Array(path)].map { ($0, "text/plain; charset=utf-8") }
     }
 
     /// The response to `/` for clients such as curl. `HostRules` has already validated the host that it repeats.

@@ -1,2 +1,0 @@
-// Returns the text of docs/openapi.yaml, which lasts as long as the process.
-const char *_Nonnull concord_openapi(void);

@@ -46,6 +46,12 @@ import Testing
         #expect(!verdict(findings: [("disk_hangs", "c")]).mayStop)
     }
 
+    @Test func `neither a limping voter nor a lossy link is relied on`() {
+        #expect(verdict(findings: [("member_limps", "a"), ("link_lossy", "a and b")]).mayStop)
+        #expect(!verdict(findings: [("member_limps", "b")]).mayStop)
+        #expect(!verdict(findings: [("link_lossy", "b and c")]).mayStop)
+    }
+
     @Test func `a member that could not start again must not stop, but the others may`() {
         let own = verdict(findings: [("cannot_restart", "a")])
         #expect(!own.mayStop && own.reason == "It is so")

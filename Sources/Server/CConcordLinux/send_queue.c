@@ -22,3 +22,11 @@ struct concord_send_queue concord_read_send_queue(int descriptor) {
         return (struct concord_send_queue){0};
     return (struct concord_send_queue){(uint32_t)bytes, info.tcpi_notsent_bytes, info.tcpi_min_rtt};
 }
+
+struct concord_delivery concord_read_delivery(int descriptor) {
+    struct tcp_info info = {0};
+    socklen_t size = sizeof info;
+    if (getsockopt(descriptor, IPPROTO_TCP, TCP_INFO, &info, &size) < 0) return (struct concord_delivery){0};
+    return (struct concord_delivery){
+        info.tcpi_bytes_acked, info.tcpi_data_segs_out, info.tcpi_total_retrans, info.tcpi_dsack_dups};
+}

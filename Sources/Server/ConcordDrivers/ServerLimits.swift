@@ -23,6 +23,19 @@ package enum ServerLimits {
     static let recentSyncMilliseconds: UInt64 = 500
     /// A disk that has not answered for this long hangs. It is asked once a second.
     package static let hungDiskMilliseconds: UInt64 = 5000
+    /// For how long the time of an idle member's sync counts, and how many of them make a measure.
+    static let diskProbeMilliseconds: UInt64 = 10_000
+    static let diskProbesMin = 3
+    /// For how long a stall of the event loop, or a lost packet, counts.
+    package static let harmMilliseconds: UInt64 = 15_000
+    /// A turn that ends this much after it was due is a stall. A scheduler alone does not delay it that long.
+    package static let stallMilliseconds: UInt64 = 100
+    /// It takes so many separate stalls or losses to make a fault. A single pause or outage shows as two at most.
+    package static let harmsMin = 3
+    /// A member limps if it loses this part of its time. That is also what makes a leader hand over.
+    package static let limpingPercent: UInt64 = 20
+    /// A link is lossy if it loses this part of its packets. TCP's own search for the capacity loses fewer.
+    static let lossyPercent: UInt64 = 5
     /// A member that is not ready in so many reports in a row has a fault. An election or a start takes fewer.
     package static let unreadyRoundsMin = 5
     /// How often it looks for findings to log, and repeats one.

@@ -25,6 +25,7 @@ package struct SystemError: Error, Hashable, Sendable, CustomStringConvertible {
     package var isNotFound: Bool { code == ENOENT }
     /// The kernel cannot run the file, which may be a script without `#!`.
     package var isNoProgram: Bool { code == ENOEXEC }
+    package var isDenied: Bool { code == EACCES }
     package var isExisting: Bool { code == EEXIST }
     package var isFull: Bool { code == ENOSPC || code == EDQUOT }
     package var isLocked: Bool { code == EWOULDBLOCK }

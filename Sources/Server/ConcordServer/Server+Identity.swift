@@ -75,7 +75,11 @@ extension Server {
         if record.name != configuration.name && !configuration.isNameDefault {
             log.warning(
                 "name_ignored",
-                [("name", .text(configuration.name)), ("kept", .text(record.name)), ("reason", "it is kept in --data")])
+                [
+                    ("name", .text(configuration.name)), ("kept", .text(record.name)),
+                    ("reason", "it is kept in --data"),
+                    ("advice", "restart it with the name that is kept, or with the right --data"),
+                ])
         }
         guard let initial = record.initialConfiguration else { return }
         if let own = initial.member(record.id), own.peerAddress != addresses.peer {

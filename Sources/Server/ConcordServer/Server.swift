@@ -165,8 +165,8 @@ package enum Server {
         let snapshotDisk = try openDisk(configuration.dataDirectory)
         return try system { () throws(SystemError) in
             let watch = try DirectoryWatch(helperDisk, waking: poller.wakeup)
-            let restart = RestartCheck(configuration, tls: tls)
-            let selfCheck = try SelfCheck(lock: lock) { restart.findObstacle() }
+            let restart = RestartCheck(configuration, name: record.name, tls: tls)
+            let selfCheck = try SelfCheck(lock: lock) { restart.findFault() }
             return ServerLoop.Components(
                 poller: poller, log: log, tls: tls,
                 storage: try StorageThread(
@@ -174,7 +174,7 @@ package enum Server {
                     waking: poller.wakeup, log: log),
                 snapshots: try SnapshotThread(
                     directory.snapshots, on: snapshotDisk, watch: watch, waking: poller.wakeup, log: log),
-                directoryWatch: watch, vitals: VitalsKeeper(machine, configuration),
+                directoryWatch: watch, vitals: VitalsKeeper(machine, selfCheck, configuration),
                 faults: FaultKeeper(selfCheck, log: log),
                 dataDirectory: configuration.dataDirectory,
                 isExposed: configuration.isExposed && configuration.allowsUnauthenticated,

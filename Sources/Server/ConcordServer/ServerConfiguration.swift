@@ -55,9 +55,9 @@ package struct ServerConfiguration: Sendable {
     package var allowedHosts: [String]
     var allowedOrigins: [PageOrigin] = []
     var unknownVariables: [UnknownVariable] = []
-    /// The paths of `--config` and `--cluster-secret-file`, which the next start reads again.
-    var settingsFile: String?
+    /// The path of `--cluster-secret-file`, which the next start reads again.
     var secretFile: String?
+    var nextStart: NextStart?
     package var minimumLogLevel: LogLevel
 
     package struct Address: Equatable, Sendable, CustomStringConvertible {

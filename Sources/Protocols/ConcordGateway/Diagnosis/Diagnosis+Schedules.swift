@@ -31,7 +31,8 @@ extension Diagnosis {
             return (
                 "\(path) is asked for with two schedules, \(ScheduleText.text(job.record.timetable)) and "
                     + "\(ScheduleText.text(rival.timetable)), so one of them may never run.",
-                "Give each job a lock of its own, and all its machines the same line. This ends within a day."
+                "Only a person can tell which is meant. Give each job a lock of its own, and all its machines the same "
+                    + "line. This ends within a day."
             )
         }
         report("schedule_zone_unknown", among: jobs) { [name = status.name] job, path in

@@ -76,8 +76,9 @@ package struct Diagnosis {
             add(
                 "states_divided", .error,
                 "The members' states differ and none has a majority, so writes are suspended.",
-                advice: "Compare state_hash in GET /v1/status at equal applied_index, and restart those that are wrong."
-            )
+                advice:
+                    "Only a person can tell which are wrong. Compare state_hash in GET /v1/status at equal applied_index, "
+                    + "and restart those.")
         }
         if state.members.change != nil {
             add(
@@ -166,7 +167,9 @@ package struct Diagnosis {
         if vitals.flags.contains(.isDiverged) {
             add(
                 "member_diverged", .error, subject: name, "The state of \(name) is wrong, and is being replaced.",
-                advice: "Wait for snapshot_installed in its log. Test its memory if state_diverged there names that.")
+                advice:
+                    "Wait for snapshot_installed in its log. Only a person can find the cause: test its memory if "
+                    + "state_diverged there names that.")
         }
         checkMachine(of: name, vitals)
         if member.isOwn { checkRise(of: name, vitals) }
@@ -241,7 +244,7 @@ package enum DiagnosisLimits {
     static let subjectsMax = 10
     /// A disk needs this beside twice the state and its history, for the log until the next snapshot.
     static let diskFreeBytesMin: UInt64 = 128 << 20
-    static let slowSyncMicroseconds: UInt64 = 50_000
+    package static let slowSyncMicroseconds: UInt64 = 50_000
     /// A watcher that is away for longer than a full history lasts must read everything again.
     static let historyMillisecondsMin: UInt64 = 60_000
 }

@@ -28,6 +28,13 @@ package struct LoggedFaults: Sendable {
         "member_stalled": ["member_stuck"], "join_waits": ["not_formed", "membership_changing"],
     ]
 
+    /// The events whose own advice is a whole cure. The cause of any other lies where no command can mend it.
+    private static let curable = [
+        "accept_failed", "allowed_host_ignored", "audit_log_failed", "cluster_list_differs", "directory_removed",
+        "name_ignored", "plaintext_accepted", "previous_secret_accepted", "probes_not_allowed", "tls_reload_failed",
+        "unknown_variable",
+    ]
+
     private var lines: [String: Line] = [:]
 
     package init() {}
@@ -35,7 +42,7 @@ package struct LoggedFaults: Sendable {
     private static func treatment(of event: String) -> (Treatment, isNotice: Bool) {
         switch event {
         case "audit_log_failed", "tls_reload_failed", "certificate_unusable", "directory_removed",
-            "entries_lost_everywhere", "probes_not_allowed":
+            "entries_lost_everywhere", "probes_not_allowed", "cluster_list_differs":
             (.lasting, false)
         // These settings do no harm yet.
         case "unknown_variable", "allowed_host_ignored", "name_ignored", "previous_secret_accepted",
@@ -77,9 +84,10 @@ package struct LoggedFaults: Sendable {
             let details =
                 (facts.isEmpty ? "" : " (\(facts.joined(separator: ", ")))") + (field("reason").map { ": \($0)" } ?? "")
             let advice = field("advice").map { "\($0.prefix(1).uppercased())\($0.dropFirst()). " } ?? ""
+            let referral = LoggedFaults.curable.contains(event) ? "See" : "Only a person can find the cause: see"
             return MemberFault(
                 event, line.severity, subject: member, "\(member) has logged \(event)\(details).",
-                advice: advice + "See docs/reference/operations.md#log-events.")
+                advice: advice + "\(referral) docs/reference/operations.md#log-events.")
         }
     }
 }

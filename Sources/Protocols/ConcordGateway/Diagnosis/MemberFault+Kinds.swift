@@ -4,13 +4,15 @@ package import ConcordState
 
 /// What is wrong with the connections between this member and a peer.
 package struct PeerTrouble: Hashable, Sendable {
-    package enum Kind: Sendable {
+    package enum Kind: Hashable, Sendable {
         /// The peer reaches this member, which does not reach it at the address.
         case cannotBeDialled
         /// This member reaches the peer, which does not reach it at the address.
         case doesNotDial
         /// A second run of the peer at the address is being refused.
         case secondRun
+        /// So many of the packets for the peer must be sent again.
+        case losesPackets(percent: UInt64)
     }
 
     package let kind: Kind
@@ -28,6 +30,15 @@ package struct PeerTrouble: Hashable, Sendable {
 
 extension MemberFault {
     package init(_ trouble: PeerTrouble, at name: String) {
+        if case .losesPackets(let percent) = trouble.kind {
+            self.init(
+                "link_lossy", .warning, subject: [name, trouble.peer].sorted().joined(separator: " and "),
+                "About \(percent) % of the packets from \(name) to \(trouble.peer) at \(trouble.address) are lost.",
+                advice:
+                    "Only a person can find where: look at the interfaces, switches and tunnels between the two, and at "
+                    + "other traffic there.")
+            return
+        }
         guard trouble.kind != .secondRun else {
             self.init(
                 "member_copied", .warning, subject: trouble.peer,
@@ -65,8 +76,21 @@ extension MemberFault {
             "disk_hangs", .error, subject: name,
             "The disk of \(name) has completed no sync for \(Diagnosis.span(milliseconds)).",
             advice:
-                "Somebody must look at that disk and the kernel's log. The member recovers when the disk answers. If it "
+                "Only a person can mend that disk: read the kernel's log. The member recovers when the disk answers. If it "
                 + "never does: docs/guides/runbooks/replace-a-member.md.")
+    }
+
+    package static func limps(_ name: String, percent: UInt64) -> MemberFault {
+        MemberFault(
+            "member_limps", .warning, subject: name, "\(name) keeps stalling, and has lost \(percent) % of its time.",
+            advice: "Give it more processor time. Look for a CPU limit, swapping, or other programs on its machine.")
+    }
+
+    package static func settingsUnexamined(of name: String, because reason: String) -> MemberFault {
+        MemberFault(
+            "not_examined", .notice, subject: "the settings of \(name)",
+            "\(name) cannot tell whether it could start again with its settings: \(reason).",
+            advice: "Let it read that file, unless it holds a secret. Otherwise use 'concordd serve --check' as root.")
     }
 
     package static func unready(_ name: String, because reason: String) -> MemberFault {

@@ -59,6 +59,11 @@ struct concord_send_queue {
 };
 struct concord_send_queue concord_read_send_queue(int descriptor);
 uint32_t concord_round_trip_us(int descriptor);
+struct concord_delivery {
+    uint64_t acknowledged_bytes;
+    uint32_t sent_packets, resent_packets, duplicate_packets;
+};
+struct concord_delivery concord_read_delivery(int descriptor);
 int concord_limit_unsent(int descriptor, int bytes);
 int64_t concord_send(int descriptor, const void *bytes, size_t count);
 int64_t concord_receive(int descriptor, void *bytes, size_t count);

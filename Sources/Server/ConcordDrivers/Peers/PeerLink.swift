@@ -24,6 +24,7 @@ final class PeerLink {
     var probe: PeerProbe?
     /// The attempts to reach the peer that have failed.
     private(set) var failuresCount: UInt64 = 0
+    var loss = LossMeter()
     /// The results of the last name lookup, which are dialled in order.
     private var resolved: [SocketAddress] = []
     private var nextAddress = 0

@@ -1,4 +1,5 @@
 package import ConcordGateway
+internal import ConcordLinux
 internal import ConcordRaft
 internal import ConcordReplica
 
@@ -47,6 +48,16 @@ extension PeerNetwork {
             else { return nil }
             return caller.identity.map { PeerTrouble(.cannotBeDialled, peer: $0.name, address: link.address) }
         }
-        return troubles.update(closed: closed, hasPeers: !callers.isEmpty, now: now)
+        return troubles.update(closed: closed, hasPeers: !callers.isEmpty, now: now) + findLosses(now: now)
+    }
+
+    private func findLosses(now: UInt64) -> [PeerTrouble] {
+        links.compactMap { link in
+            if let outbound = link.outbound, outbound.identity != nil {
+                link.loss.note(outbound.socket.delivery, connection: outbound.token.rawValue, now: now)
+            }
+            guard let percent = link.loss.lossyPercent(now: now), let peer = link.lastIdentity else { return nil }
+            return PeerTrouble(.losesPackets(percent: percent), peer: peer.name, address: link.address)
+        }
     }
 }

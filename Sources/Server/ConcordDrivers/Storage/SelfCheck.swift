@@ -1,4 +1,5 @@
 package import ConcordLinux
+package import ConcordReplica
 internal import Synchronization
 
 /// Finds out every second whether the member's disk answers, and whether the member could start again. It has a thread
@@ -6,7 +7,7 @@ internal import Synchronization
 package final class SelfCheck: Sendable {
     private struct Outcome {
         var beganAt: UInt64
-        var obstacle: String?
+        var restartFault: MemberFault?
     }
 
     private let outcome: Mutex<Outcome>
@@ -14,9 +15,11 @@ package final class SelfCheck: Sendable {
     private let busySince = Atomic<UInt64>(.max)
     /// When the last successful sync of the log began.
     private let syncedAt = Atomic<UInt64>(0)
+    private let probes = Mutex<[DiskPace.Probe]>([])
+    private let needsWrites = Atomic(false)
 
-    /// - Parameter findObstacle: returns what would keep the member from starting. It may read files.
-    package init(lock: DirectoryLock, findObstacle: @escaping @Sendable () -> String?) throws(SystemError) {
+    /// - Parameter findFault: returns what would keep the member from starting. It may read files.
+    package init(lock: DirectoryLock, findFault: @escaping @Sendable () -> MemberFault?) throws(SystemError) {
         outcome = Mutex(Outcome(beganAt: SystemClock.monotonicMilliseconds()))
         // It is never signalled, and only used to sleep.
         let pause = try Wakeup()
@@ -24,17 +27,39 @@ package final class SelfCheck: Sendable {
             while true {
                 _ = pause.wait(milliseconds: ServerLimits.vitalsMilliseconds)
                 let began = SystemClock.monotonicMilliseconds()
-                let obstacle = findObstacle()
+                let fault = findFault()
                 let synced = syncedAt.load(ordering: .relaxed)
                 // An idle member would learn of a hung disk only when it is needed for a vote.
                 let isBusy = began < synced + ServerLimits.recentSyncMilliseconds
-                guard isBusy || (try? lock.file.synchronizeData()) != nil else { continue }
-                outcome.withLock { $0 = Outcome(beganAt: isBusy ? min(began, synced) : began, obstacle: obstacle) }
+                guard isBusy || probe(lock) else { continue }
+                outcome.withLock { $0 = Outcome(beganAt: isBusy ? min(began, synced) : began, restartFault: fault) }
             }
         }
     }
 
-    package var obstacle: String? { outcome.withLock { $0.obstacle } }
+    /// Syncs the lock file. To spare the device, that has a byte to store only while the disk is taken for slow.
+    /// - Returns: whether the disk has answered.
+    private func probe(_ lock: DirectoryLock) -> Bool {
+        let writes = needsWrites.load(ordering: .relaxed)
+        if !writes, (try? lock.file.size()) != 0 { try? lock.file.truncate(to: 0) }
+        let began = SystemClock.monotonicNanoseconds()
+        let hasWritten = writes && (try? lock.file.write([0], at: 0)) != nil
+        guard (try? lock.file.synchronizeData()) != nil else { return false }
+        let ended = SystemClock.monotonicNanoseconds()
+        let probe = DiskPace.Probe(
+            endedAt: ended / 1_000_000, microseconds: (ended - min(ended, began)) / 1000, hasWritten: hasWritten)
+        probes.withLock { $0 = $0.suffix(ServerLimits.diskProbesMin) + [probe] }
+        return true
+    }
+
+    /// Gives `pace` the latest probes, and returns the time of a write in microseconds.
+    package func measure(_ pace: inout DiskPace, now: UInt64) -> UInt64 {
+        let microseconds = pace.measure(adding: probes.withLock { exchange(&$0, with: []) }, now: now)
+        needsWrites.store(pace.needsWrites, ordering: .relaxed)
+        return microseconds
+    }
+
+    package var restartFault: MemberFault? { outcome.withLock { $0.restartFault } }
 
     /// For how long the disk has not been seen to answer.
     package func age(now: UInt64) -> UInt64 {

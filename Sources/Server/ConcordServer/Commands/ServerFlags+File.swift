@@ -9,6 +9,10 @@ extension ServerFlags {
         "config", .path(),
         help: "a file of NAME=VALUE lines with the variables below; it overrides the environment, and flags override it"
     )
+    static let environmentFile = OptionalFlag(
+        "environment-file", environment: "CONCORD_ENVIRONMENT_FILE", .path(),
+        help: "the file from which systemd takes the variables; it is read only to check that the next start would work"
+    )
     static let checkOnly = Switch(
         "check",
         help: "check the settings, secrets, certificates and the permissions of --data, and exit without starting")
@@ -41,6 +45,17 @@ extension ServerFlags {
     private static func readFile(_ path: String, _ usageError: (String) -> UsageError) throws(UsageError)
         -> EnvironmentFile
     {
+        let bytes = try contents(ofSettings: path, named: "--config", usageError)
+        do throws(EnvironmentFile.Failure) {
+            return try EnvironmentFile(bytes)
+        } catch {
+            throw usageError("\(path), line \(error.line): \(error.reason)")
+        }
+    }
+
+    static func contents(ofSettings path: String, named name: String, _ usageError: (String) -> UsageError)
+        throws(UsageError) -> [UInt8]
+    {
         var bytes: [UInt8] = []
         do throws(SystemError) {
             let file = try Descriptor.reading(path)
@@ -50,14 +65,10 @@ extension ServerFlags {
                 bytes += part
             }
         } catch {
-            throw usageError("--config cannot be read: \(error)")
+            throw usageError("\(name) cannot be read: \(error)")
         }
         guard bytes.count <= EnvironmentFile.bytesMax else { throw usageError("\(path) is larger than 1 MiB") }
-        do throws(EnvironmentFile.Failure) {
-            return try EnvironmentFile(bytes)
-        } catch {
-            throw usageError("\(path), line \(error.line): \(error.reason)")
-        }
+        return bytes
     }
 
     private static func problem(with assignment: EnvironmentFile.Assignment, isAgent: Bool) -> String? {
@@ -108,16 +119,24 @@ extension ServerFlags {
         }
     }
 
-    /// Loads the certificates as a start would, and reports the member that the settings describe.
-    static func check(_ configuration: ServerConfiguration) -> ServerExit {
+    /// Loads the certificates as a start would.
+    /// - Returns: why clients will probably refuse the member's certificate.
+    static func loadCertificates(of configuration: ServerConfiguration) throws(SystemError) -> String? {
         let tls = configuration.tls
+        var defect: String?
+        if let port = tls.clients { defect = try TLSContextSource(.server, files: port.files).current.defect() }
+        if let port = tls.peers { _ = try TLSContextSource(.peer(name: configuration.name), files: port.files) }
+        if !tls.joinTargets.isEmpty {
+            _ = try TLSContextSource(.client, files: TLSFiles(authorities: tls.joinAuthorities))
+        }
+        return defect
+    }
+
+    /// Checks the files that a start needs, and reports the member that the settings describe.
+    static func check(_ configuration: ServerConfiguration) -> ServerExit {
         do throws(SystemError) {
-            if let port = tls.clients, let defect = try TLSContextSource(.server, files: port.files).current.defect() {
+            if let defect = try loadCertificates(of: configuration) {
                 StandardStream.error.write("clients will probably refuse the certificate: \(defect)\n")
-            }
-            if let port = tls.peers { _ = try TLSContextSource(.peer(name: configuration.name), files: port.files) }
-            if !tls.joinTargets.isEmpty {
-                _ = try TLSContextSource(.client, files: TLSFiles(authorities: tls.joinAuthorities))
             }
         } catch {
             StandardStream.error.write("concordd serve: \(error)\n")

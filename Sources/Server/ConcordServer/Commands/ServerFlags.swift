@@ -95,7 +95,7 @@ package enum ServerFlags {
             it has answered the requests in flight. SIGHUP reloads its certificates.
             """,
         flags: [
-            configurationFile, checkOnly,
+            configurationFile, environmentFile, checkOnly,
             name, data, listen, peerListen, cluster, join, clusterID, advertiseClient, advertisePeer, secretFile,
             previousSecretFile, allowUnauthenticated, heartbeat, electionTimeout, snapshotAfter, featureLevelMax,
             allowedHosts, allowedOrigins, logLevel, dnsListen, dnsDomain, dnsStale, slowRequest, connectionsPerAddress,
@@ -250,7 +250,6 @@ package enum ServerFlags {
             allowedHosts: arguments[allowedHosts] ?? [], minimumLogLevel: level(arguments[logLevel]))
         configuration.allowedOrigins = arguments[allowedOrigins] ?? []
         configuration.unknownVariables = UnknownVariable.all(in: environment.keys.sorted())
-        configuration.settingsFile = arguments[configurationFile]
         configuration.secretFile = arguments[secretFile]
         try readTraffic(from: arguments, into: &configuration)
         configuration.probeAllowList = try probeAllowList(from: arguments)
@@ -326,8 +325,11 @@ extension ServerFlags {
         case "restore": return RestoreCommand.run(try restoreOptions(from: arguments))
         case "verify": return VerifyCommand.run(verifyOptions(from: arguments))
         default:
-            let configuration = try configuration(from: arguments, environment: environment)
-            return arguments[checkOnly] ? check(configuration) : Server.run(configuration)
+            var configuration = try configuration(from: arguments, environment: environment)
+            guard !arguments[checkOnly] else { return check(configuration) }
+            configuration.nextStart = NextStart(
+                arguments: addingDefaultCommand(Program.arguments), arguments, processEnvironment: self.environment)
+            return Server.run(configuration)
         }
     }
 

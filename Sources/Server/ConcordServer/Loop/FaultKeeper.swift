@@ -30,11 +30,12 @@ final class FaultKeeper {
     }
 
     /// Call this at `nextDeadline`.
-    func examine(_ member: Member, peerTroubles: [PeerTrouble]) {
+    func examine(_ member: Member, stalls: StallLog, peerTroubles: [PeerTrouble]) {
         let (gateway, replica) = (member.gateway, member.replica)
         let (now, name) = (gateway.now, gateway.status.name)
         nextDeadline = now + ServerLimits.healthReportMilliseconds
         if replica.state.probedChecksCount == 0 { log.resolve("probes_not_allowed") }
+        if gateway.status.clusterNumber != nil { log.resolve("cluster_list_differs") }
         let logged = log.faults(of: name, now: now)
         let age = check.age(now: now)
         hungRounds = age >= ServerLimits.hungDiskMilliseconds ? hungRounds + 1 : 0
@@ -42,7 +43,8 @@ final class FaultKeeper {
             gateway.member.isHealthy || gateway.member.isDiverged || !replica.isVoter ? 0 : unreadyRounds + 1
 
         var faults = hungRounds > 1 ? [MemberFault.diskHangs(at: name, milliseconds: age)] : []
-        if let reason = check.obstacle { faults.append(.cannotRestart(name, because: reason)) }
+        if let fault = check.restartFault { faults.append(fault) }
+        if let percent = stalls.limpingPercent(now: now) { faults.append(.limps(name, percent: percent)) }
         if unreadyRounds >= ServerLimits.unreadyRoundsMin, let reason = gateway.member.unreadyReason {
             faults.append(.unready(name, because: reason))
         }

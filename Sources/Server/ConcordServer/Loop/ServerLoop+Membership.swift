@@ -68,7 +68,7 @@ extension ServerLoop {
     /// Reports the member's faults. A copy that was meant as a new member exits, because it would take its
     /// original's place at that one's next restart.
     func examine() {
-        faults.examine(member, peerTroubles: peers.findTroubles(now: now))
+        faults.examine(member, stalls: turns.stalls, peerTroubles: peers.findTroubles(now: now))
         guard isRenamedJoiner, peers.isTakenForCopy else { return }
         log.error(
             "join_refused",

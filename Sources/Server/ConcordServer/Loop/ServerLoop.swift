@@ -137,8 +137,9 @@ final class ServerLoop: MemberOwner {
 
     private func turn() throws(SystemError) {
         let polls = nextReady == ready.count
+        let deadline = polls ? nextDeadline : 0
         if polls {
-            try poll()
+            try poll(until: deadline)
             nextReady = 0
         }
         let start = SystemClock.monotonicNanoseconds()
@@ -153,11 +154,11 @@ final class ServerLoop: MemberOwner {
         drainGateway()
         let ended = SystemClock.monotonicNanoseconds()
         noteTurn(from: start, to: ended)
+        turns.stalls.noteTurn(deadline: deadline, began: start / 1_000_000, ended: ended / 1_000_000)
         warnAboutSlowTurn(milliseconds: (ended - start) / 1_000_000)
     }
 
-    private func poll() throws(SystemError) {
-        let deadline = nextDeadline
+    private func poll(until deadline: UInt64) throws(SystemError) {
         func finds() throws(SystemError) -> Bool { try poller.loop.wait(until: 0, into: &ready) }
         if deadline > now, try lookout.look(finds) { return }
         try poller.loop.wait(until: deadline, into: &ready)

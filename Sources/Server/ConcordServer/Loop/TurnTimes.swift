@@ -9,6 +9,7 @@ internal import ConcordStorage
 package struct TurnTimes {
     /// The longest turn so far, in nanoseconds.
     private(set) var longest: UInt64 = 0
+    var stalls = StallLog()
     /// The CPU time of the loop's thread at the end of the last turn.
     private var threadNanoseconds: UInt64 = 0
     /// Set while a snapshot is being written.

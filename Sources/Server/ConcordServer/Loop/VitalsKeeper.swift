@@ -10,11 +10,13 @@ struct VitalsKeeper {
     let watch: MachineWatch
     /// What the configuration says of the ports for clients.
     private let flags: Vitals.Flags
-    private var syncMicroseconds: UInt64 = 0
+    private let check: SelfCheck
+    private var pace = DiskPace()
     private var loggedRoom = Room.unlimited
 
-    init(_ watch: MachineWatch, _ configuration: ServerConfiguration) {
+    init(_ watch: MachineWatch, _ check: SelfCheck, _ configuration: ServerConfiguration) {
         self.watch = watch
+        self.check = check
         let others = [
             configuration.consulListen, configuration.zooKeeper?.address, configuration.zooKeeper?.plainAddress,
         ]
@@ -25,12 +27,12 @@ struct VitalsKeeper {
         flags = [isExposed ? .isExposed : [], isPlain ? .acceptsPlaintext : []]
     }
 
-    mutating func noteSync(nanoseconds: UInt64) { syncMicroseconds = (7 * syncMicroseconds + nanoseconds / 1000) / 8 }
+    mutating func noteSync(nanoseconds: UInt64) { pace.noteSync(nanoseconds: nanoseconds) }
 
     mutating func pass(_ reading: Vitals, to member: Member, certificateExpiry: Int64?, log: Logger) {
         var vitals = reading
         vitals.flags.formUnion(flags)
-        vitals.syncMicroseconds = syncMicroseconds
+        vitals.syncMicroseconds = check.measure(&pace, now: member.gateway.now)
         vitals.certificateExpiry = certificateExpiry.map { UInt64(max($0, 1)) } ?? 0
         member.step(.measured(vitals))
         let gateway = member.gateway

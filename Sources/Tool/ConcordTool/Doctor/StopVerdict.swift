@@ -6,7 +6,7 @@ package struct StopVerdict: Encodable, Equatable {
     /// With these, a member cannot be relied on to vote and to store entries.
     private static let disabling = [
         "member_stuck", "member_diverged", "member_unready", "disk_full", "disk_hangs", "directory_removed",
-        "apply_stalled",
+        "apply_stalled", "member_limps",
     ]
 
     package let member: String
@@ -28,6 +28,7 @@ package struct StopVerdict: Encodable, Equatable {
         func facts(_ name: String) -> DoctorDocument.Member? { report.members?.first { $0.name == name } }
         func isCut(from sender: String, to receiver: String) -> Bool {
             report.has(["link_one_way"], about: "\(sender) to \(receiver)")
+                || report.has(["link_lossy"], about: "\(sender) and \(receiver)")
                 || facts(receiver)?.links?.first { $0.from == sender }?.silentMilliseconds ?? 0 >= freshness
         }
         let voters = cluster.members.filter { $0.role != "learner" }

@@ -8,9 +8,18 @@ from argparse import Namespace
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
+from advice import curing
 from launcher import Member, check, needs, until
 from support import gauge
-from truth import Patient, hung_disk, neighbour
+from truth import Patient, hung_disk, neighbour, slow_disk
+
+
+@contextlib.contextmanager
+def slowly_written(victim: Member, members: Sequence[Member]) -> Iterator[None]:
+    with slow_disk(victim, members):
+        for _ in range(20):
+            victim.put("/k", "")
+        yield
 
 
 @contextlib.contextmanager
@@ -65,14 +74,37 @@ def wrong_clock(victim: Member, _: Sequence[Member]) -> Iterator[None]:
     victim.start()
 
 
+def left_behind(patient: Patient) -> None:
+    """A follower applies entries that it has not stored, until the leader stops sending."""
+    leader, follower = patient.leader(), patient.follower()
+
+    def is_behind() -> bool:
+        leader.put("/k", bytes(100_000))
+        return bool(leader.get("/v1/status")["applied_index"] > follower.get("/v1/status")["applied_index"] + 20)
+
+    with contextlib.ExitStack() as fault:
+        fault.enter_context(hung_disk(follower, patient.members))
+        until(is_behind, "the follower falls behind")
+        with curing(patient.findings, "member_stuck", "its disk"):
+            fault.close()
+    patient.await_health()
+
+
 def main(options: Namespace) -> None:
     patient = Patient("abc", options.seed)
-    follower = neighbour(patient.leader(), patient.members)
+    follower = patient.follower()
     patient.suffer(hung_disk, "disk_hangs", follower)
     check(follower.events("finding", id="disk_hangs"), "the log lacks the hung disk")
     patient.suffer(hung_disk, "disk_hangs", patient.leader())
-    patient.suffer_all({wrong_key: "cannot_restart", no_descriptors: "accept_failed",
-                        lost_audit_lines: "audit_log_failed", wrong_clock: "clock_skew"})
+    left_behind(patient)
+    # The cluster is idle when each of these two is cured.
+    patient.suffer(slow_disk, "disk_slow")
+    patient.suffer(slowly_written, "disk_slow")
+    until(lambda: not any(Path(f"{one.name}/lock").read_bytes() for one in patient.members), "empty lock files")
+    patient.suffer(wrong_key, "cannot_restart")
+    patient.suffer(no_descriptors, "accept_failed")
+    patient.suffer(lost_audit_lines, "audit_log_failed")
+    patient.suffer(wrong_clock, "clock_skew")
     first, other = patient.members[:2]
     with lost_secret(first, patient.members):
         answer = patient.doctor("--stop", first.name)

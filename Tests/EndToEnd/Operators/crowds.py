@@ -6,6 +6,7 @@ from argparse import Namespace
 from collections.abc import Callable
 from pathlib import Path
 
+from advice import curing, doctor_of
 from launcher import Member, check, free_port, until
 from memory import peak
 from protocols import GRPC, Connection, Request, connect, consul, http, port_flags, protobuf
@@ -111,10 +112,10 @@ def crowd(protocol: str, take: Callable[[Client], bool]) -> None:
         modest = Client(member, "modest", other)
         check(modest.connection(), f"another token gets no connection in {other}")
         check(modest.watch(), f"another token gets no watch in {other}")
-    findings = [one["text"] for one in member.get("/v1/doctor")["findings"] if one["id"] == "pool_short"]
-    check("the token greedy" in "".join(findings), f"the doctor says {findings}")
-    for connection in greedy.connections:
-        connection.close()
+    doctor = doctor_of([member])
+    with curing(doctor, "pool_short", "the token greedy", "Correct that client"):
+        for connection in greedy.connections:
+            connection.close()
     until(lambda: gauge(member, "concord_port_connections") < 20, "the connections are closed")
     until(lambda: take(Client(member, "greedy", protocol)), "the token is served again")
     member.process.kill()

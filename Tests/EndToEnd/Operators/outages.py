@@ -1,12 +1,13 @@
-"""Members die, freeze and lose links: the doctor names each, and finds nothing once it is mended."""
+"""Members die, freeze, limp, and lose links or packets: the doctor names each, and nothing once it is mended."""
 import time
 from argparse import Namespace
 from collections.abc import Sequence
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, ExitStack
 
+from advice import curing
 from faults import killed, partitioned, paused
 from launcher import Member, check, until
-from truth import FAULT_SECONDS, Patient, blocked, cut_link, one_way
+from truth import FAULT_SECONDS, Patient, blocked, cut_link, limping, lossy_link, one_way
 
 
 def closed_to_clients(victim: Member, _: Sequence[Member]) -> AbstractContextManager[None]:
@@ -21,15 +22,36 @@ def main(options: Namespace) -> None:
         said = patient.doctor()
         check(said.count("[") == 1 and "[open_cluster]" in said, f"without a fault, the doctor says: {said}")
         time.sleep(0.5)
-    # The leader has no part in the link between these two.
-    patient.suffer(cut_link, "link_down", patient.members[patient.members.index(patient.leader()) - 1])
-    patient.suffer(cut_link, "link_down", patient.leader())
-    patient.suffer_all({one_way: "link_one_way", closed_to_clients: "member_unreachable", killed: "member_down",
-                        paused: "member_down", partitioned: "member_down"})
+    for victim in (patient.follower, patient.leader):
+        patient.suffer(cut_link, "link_down", victim())
+        patient.suffer(lossy_link, "link_lossy", victim())
+        patient.suffer(limping, "member_limps", victim())
+    patient.suffer(one_way, "link_one_way")
+    patient.suffer(closed_to_clients, "member_unreachable")
+    for fault in (killed, paused, partitioned):
+        patient.suffer(fault, "member_down")
+    cut_from_leader(patient)
     for _ in range(5):
         leader = patient.leader()
         leader.process.kill()
         leader.start()
     until(lambda: "[elections_frequent]" in patient.doctor(), patient.doctor, 5)
-    patient.await_health(70)
-    print("five leaders that crash in a row are named, although each forgets what it has seen")
+    with curing(patient.findings, "elections_frequent", "Look for crashes", seconds=70):
+        print("five leaders that crash in a row are named, although each forgets what it has seen")
+    patient.await_health()
+
+
+def cut_from_leader(patient: Patient) -> None:
+    """The leader gets no report of the follower's trouble, so the command tries a read. The third member has one."""
+    leader, follower = patient.leader(), patient.follower()
+    third = next(one for one in patient.members if one not in (leader, follower))
+
+    def witness() -> object:
+        return third.get("/v1/doctor")["findings"]
+
+    with ExitStack() as fault:
+        fault.enter_context(cut_link(leader, patient.members))
+        with (curing(patient.findings, "read_fails", f"at {follower.name}", "link to the leader"),
+              curing(witness, "member_unready", f"{follower.name} cannot", "link to the leader")):
+            fault.close()
+    patient.await_health()

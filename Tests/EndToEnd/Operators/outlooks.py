@@ -4,6 +4,7 @@ import re
 from argparse import Namespace
 from pathlib import Path
 
+from advice import curing, doctor_of
 from launcher import PROGRAMS, Member, Process, check, cluster, concord, free_port, released, start_all, until, urls
 from support import CALM, MEBIBYTE, Cluster
 
@@ -26,10 +27,10 @@ def locked_out_agents() -> None:
     said = concord("doctor", "--socket", secure.members[0].admin_socket)
     check("No read could be tried at b" in said and "healthy" not in said, said)
     secure.type("token", "revoke", "agent")
-    secure.finds("machines_silent", "1 of 1 machines", "token")
-    secure.type("doctor", code=1)
-    secure.add_token("renewed", ",".join(rights))
-    Path("renewed.token").replace("agent.token")
+    with curing(secure.findings, "machines_silent", "1 of 1 machines", "token"):
+        secure.type("doctor", code=1)
+        secure.add_token("renewed", ",".join(rights))
+        Path("renewed.token").replace("agent.token")
     secure.is_well()
     for member in secure.members:
         member.process.kill()
@@ -40,10 +41,13 @@ def rise_of_the_level() -> None:
     member = Member("capped").start("--feature-level-max", "4", "--memory", "256MiB")
     for key in range(57):
         member.put(f"/data/{key}", bytes(MEBIBYTE))
-    findings = member.get("/v1/doctor")["findings"]
-    advice = next((one["advice"] for one in findings if one["id"] == "level_needs_memory"), "")
-    needed = re.search(r"more than (\d+) MiB", advice)
-    assert needed, findings
+    doctor = doctor_of([member])
+    with curing(doctor, "level_needs_memory") as advice:
+        concord("--endpoints", member.url, "doctor", code=1)
+        needed = re.search(r"more than (\d+) MiB", advice)
+        assert needed, advice
+        member.stop()
+        member.start("--feature-level-max", "4", "--memory", f"{int(needed[1]) + 1}MiB")
     member.stop()
     member.start("--memory", f"{int(needed[1]) + 1}MiB").ready(6)
     until(lambda: member.events("room_changed"), "the memory limits the state")
@@ -68,3 +72,18 @@ def older_member() -> None:
         check("not examined: the disk and links of old" in said, said)
     check(not old.events("peer_sent_malformed_frame"), "the older member got a message that it does not know")
     print("the doctor says that it cannot examine a member of the last release")
+    doctor = doctor_of(members)
+    with curing(doctor, "mixed_versions", "Finish the upgrade"):
+        concord("--endpoints", urls(members), "doctor", "--stop", "old")
+        old.stop()
+        old.programs = PROGRAMS
+        old.start()
+
+    # The command asks the capped member itself, which the console of another cannot.
+    def console() -> object:
+        return members[0].get("/v1/doctor")["findings"]
+
+    with curing(doctor, "level_held", "restart old without"), curing(console, "not_examined", "--feature-level-max"):
+        old.stop()
+        old.flags = [flag for flag in old.flags if flag not in ("--feature-level-max", "5")]
+        old.start()

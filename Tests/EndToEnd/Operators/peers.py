@@ -5,6 +5,7 @@ import subprocess
 from argparse import Namespace
 from collections.abc import Sequence
 
+from advice import curing, doctor_of
 from faults import cut_off, members_in_namespaces
 from launcher import PROGRAMS, Member, check, cluster, run, start_all, until, urls
 from support import CALM, equal, gauge
@@ -41,8 +42,10 @@ def drill(members: Sequence[Member]) -> None:
     equal((joiner.process.returncode, len(joiner.events("join_refused"))), (78, 1), "the end of the renamed copy")
     until(lambda: serve() and doctor(members).count("[member_copied]") == 3, lambda: doctor(members))
     equal(gauge(members[0], "concord_raft_term"), term, "the term")
-    for member in copies:
-        member.process.kill()
+    findings = doctor_of(members)
+    with curing(findings, "member_copied", "Stop the copy"):
+        for member in copies:
+            member.process.kill()
     for member in members:
         member.stop()
         check(not member.start().events("peer_refused"), f"{member.name} was refused after a restart")

@@ -9,15 +9,17 @@ from argparse import Namespace
 
 from faults import killed, partitioned, paused
 from launcher import Member, check, until
-from truth import Fault, Patient, cut_link, hung_disk, one_way
+from truth import Fault, Patient, cut_link, hung_disk, limping, lossy_link, one_way
 
-FAULTS: list[Fault] = [cut_link, cut_link, one_way, hung_disk, hung_disk, partitioned, paused, killed]
+FAULTS: list[Fault] = [cut_link, cut_link, one_way, lossy_link, hung_disk, hung_disk, limping, partitioned,
+                       paused, killed]
 
 
 def main(options: Namespace) -> None:
     patient = Patient("abcde" if options.seed % 2 else "abc", options.seed)
     answers = collections.Counter(ask(patient) for _ in range(options.rounds))
     # Chance may have given only one of the answers.
+    patient.await_health(70)
     leader = patient.leader()
     check(patient.doctor("--stop", leader.name).startswith("Yes"), "without a fault, the leader may not stop")
     with contextlib.ExitStack() as faults:

@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
+from advice import doctor_of
 from launcher import ENVIRONMENT, PROGRAMS, Member, ask, check, cluster, run, start_all, trusting, until, urls
 
 MEBIBYTE = 1 << 20
@@ -25,6 +26,7 @@ class Cluster:
         for member in self.members:
             member.token = first.token
             member.ready(5)
+        self.findings = doctor_of(self.members)
 
     def attempt(self, *words: object, token: str = "admin") -> subprocess.CompletedProcess[str]:
         flags = ["--endpoints", urls(self.members), "--ca-file", "pki/ca.crt", "--token-file", f"{token}.token"]

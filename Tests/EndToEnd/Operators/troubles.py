@@ -6,6 +6,7 @@ import uuid
 from argparse import Namespace
 from pathlib import Path
 
+from advice import command, curing
 from launcher import PROGRAMS, ROOT, Member, Process, check, needs, run, until
 from support import MEBIBYTE, Cluster, equal, gauge, on_small_disk
 
@@ -27,7 +28,6 @@ def main(_: Namespace) -> None:
     for trouble in (dead_member, slow_disk, full_disk, expiry, full_table, short_history):
         trouble(cluster)
         cluster.is_well()
-        print(f"{trouble.__name__}: found and cured")
     lost_quorum(cluster)
     open_cluster()
     too_little_memory()
@@ -60,22 +60,25 @@ def slow_disk(cluster: Cluster) -> None:
 def full_disk(cluster: Cluster) -> None:
     space = os.statvfs("b.disk")
     run("mount", "-o", f"remount,size={(space.f_blocks - space.f_bavail) * space.f_frsize + 60 * MEBIBYTE}", "b.disk")
-    cluster.finds("disk_low", "disk of b", "full-disk.md")
-    until(lambda: cluster.members[0].events("finding", id="disk_low"), "the log warns")
-    run("mount", "-o", "remount,size=2000m", "b.disk")
+    with curing(cluster.findings, "disk_low", "disk of b", "full-disk.md"):
+        until(lambda: cluster.members[0].events("finding", id="disk_low"), "the log warns")
+        run("mount", "-o", "remount,size=2000m", "b.disk")
 
 
 def expiry(cluster: Cluster) -> None:
     cluster.add_token("billing", "cluster:read", "--ttl", "3d")
-    cluster.finds("token_expires", "concord token update billing")
-    check("billing" not in cluster.type("doctor", token="billing", code=1), "a token's name is shown without the right")
-    cluster.type("doctor", "--fail-on", "error")
-    cluster.type("token", "update", "billing", "--ttl", "90d")
-    for days in (5, 365):
+    with curing(cluster.findings, "token_expires") as advice:
+        check("billing" not in cluster.type("doctor", token="billing", code=1), "the name is shown without the right")
+        cluster.type("doctor", "--fail-on", "error")
+        cluster.type(*command(advice, "token update billing"))
+
+    def issue(days: int) -> None:
         cluster.type("tls", "member", "pki", "a", "--host", "127.0.0.1", "--days", days, token="unneeded")
         cluster.members[0].process.signal(signal.SIGHUP)
-        if days == 5:
-            cluster.finds("certificate_expires", "of a expires in 4 days")
+
+    issue(5)
+    with curing(cluster.findings, "certificate_expires", "of a expires in 4 days"):
+        issue(365)
 
 
 def full_table(cluster: Cluster) -> None:
@@ -83,18 +86,18 @@ def full_table(cluster: Cluster) -> None:
     cluster.type("settings", "idempotency_keys_max", 5)
     statuses = [member.ask("PUT", "/v1/kv/k", "", {"Idempotency-Key": str(uuid.uuid4())}).status for _ in range(6)]
     equal((statuses[-1], gauge(member, 'concord_table_used{table="idempotency_keys"}')), (429, 5), "a full table")
-    cluster.finds("table_full", "429", "concord settings idempotency_keys_max 1000000")
-    cluster.type("settings", "idempotency_keys_max", 1000)
+    with curing(cluster.findings, "table_full", "429") as advice:
+        cluster.type(*command(advice, "settings idempotency_keys_max 1000000"))
 
 
 def short_history(cluster: Cluster) -> None:
     cluster.type("settings", "history_bytes_max", "2MiB")
     cluster.put_all([("/noisy/blob", bytes(100_000))] * 50)
-    cluster.finds("history_short", "/noisy/ has", "concord quota set /noisy/ --written 1MiB")
-    cluster.type("quota", "set", "/noisy/", "--written", "300KiB")
-    equal(sorted(set(cluster.put_all([("/noisy/blob", bytes(100_000))] * 10))), [200, 507], "the paced writes")
-    cluster.type("quota", "remove", "/noisy/")
-    cluster.type("settings", "history_bytes_max", "256MiB")
+    with curing(cluster.findings, "history_short", "/noisy/ has", "concord quota set /noisy/ --written 1MiB") as advice:
+        cluster.type("quota", "set", "/noisy/", "--written", "300KiB")
+        equal(sorted(set(cluster.put_all([("/noisy/blob", bytes(100_000))] * 10))), [200, 507], "the paced writes")
+        cluster.type("quota", "remove", "/noisy/")
+        cluster.type(*command(advice, "settings history_bytes_max"))
 
 
 def lost_quorum(cluster: Cluster) -> None:

@@ -3,12 +3,15 @@ import contextlib
 import json
 import random
 import re
+import signal
 import subprocess
+import threading
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager
 from pathlib import Path
 
+from advice import doctor_of
 from faults import cut_off, members_in_namespaces
 from launcher import ENVIRONMENT, PROGRAMS, ROOT, Member, check, cluster, needs, run, start_all, until, urls
 from support import CALM
@@ -36,6 +39,7 @@ class Patient:
             member.wrapper += ["env", f"LD_PRELOAD={Path('faults.so').resolve()}", f"DISK_CONTROL={own}",
                                f"DISK_DATA={Path(member.name).resolve()}"]
             member.with_certificate()
+        self.findings = doctor_of(self.members)
         start_all(cluster(self.members))
         self.await_health()
 
@@ -52,16 +56,20 @@ class Patient:
         return until(lambda: next((one for one in self.members if one.get("/v1/status")["role"] == "leader"), None),
                      "a leader")
 
+    def follower(self) -> Member:
+        """The leader has no part in the link between this one and its neighbour."""
+        return neighbour(self.leader(), self.members)
+
     def await_health(self, seconds: float = 40) -> None:
         """The cluster has no tokens, which is all that the doctor may find."""
         def is_healthy() -> bool:
-            findings = json.loads(self.type("--json", "doctor").stdout or '{"findings": []}')["findings"]
-            return [finding["id"] for finding in findings] == ["open_cluster"]
+            return [finding["id"] for finding in self.findings() or []] == ["open_cluster"]
 
         until(is_healthy, self.doctor, seconds)
 
-    def suffer(self, fault: Fault, finding: str, victim: Member) -> None:
+    def suffer(self, fault: Fault, finding: str, victim: Member | None = None) -> None:
         """The doctor must name the victim before the time is over, and from then on whenever it is asked."""
+        victim = victim or self.random.choice(self.members)
         with fault(victim, self.members):
             began, found = time.monotonic(), None
             while (asked := time.monotonic() - began) < FAULT_SECONDS:
@@ -74,10 +82,6 @@ class Patient:
             check(found is not None, f"{fault.__name__} of {victim.name} is not named: {self.doctor()}")
         self.await_health()
         print(f"{fault.__name__} of {victim.name}: {finding} after {found:.0f} s, and cured")
-
-    def suffer_all(self, faults: Mapping[Fault, str]) -> None:
-        for fault, finding in faults.items():
-            self.suffer(fault, finding, self.random.choice(self.members))
 
 
 def neighbour(victim: Member, members: Sequence[Member]) -> Member:
@@ -100,8 +104,49 @@ def one_way(victim: Member, members: Sequence[Member]) -> AbstractContextManager
 
 
 @contextlib.contextmanager
-def hung_disk(victim: Member, _: Sequence[Member]) -> Iterator[None]:
-    switch = Path(f"{victim.name}.files/hang")
+def lossy_link(victim: Member, members: Sequence[Member]) -> Iterator[None]:
+    """Drops a quarter of the packets in each direction."""
+    ends = [victim.host, neighbour(victim, members).host]
+
+    def change(verb: str) -> None:
+        for source, target in (ends, ends[::-1]):
+            run("iptables", verb, "FORWARD", "--source", source, "--destination", target,
+                "--match", "statistic", "--mode", "random", "--probability", 0.25, "--jump", "DROP")
+
+    change("--append")
+    yield
+    change("--delete")
+
+
+@contextlib.contextmanager
+def limping(victim: Member, _: Sequence[Member]) -> Iterator[None]:
+    """Lets the member run for 100 ms between stalls, each of which is too short for an election."""
+    process, is_over = victim.process, threading.Event()
+
+    def limp() -> None:
+        while not is_over.wait(0.1):
+            process.send_signal(signal.SIGSTOP)
+            is_over.wait(0.5)
+            process.send_signal(signal.SIGCONT)
+
+    thread = threading.Thread(target=limp, daemon=True)
+    thread.start()
+    yield
+    is_over.set()
+    thread.join()
+
+
+@contextlib.contextmanager
+def disk_fault(victim: Member, name: str) -> Iterator[None]:
+    switch = Path(f"{victim.name}.files/{name}")
     switch.touch()
     yield
     switch.unlink()
+
+
+def hung_disk(victim: Member, _: Sequence[Member]) -> AbstractContextManager[None]:
+    return disk_fault(victim, "hang")
+
+
+def slow_disk(victim: Member, _: Sequence[Member]) -> AbstractContextManager[None]:
+    return disk_fault(victim, "slow")

@@ -1,0 +1,214 @@
+"""Clusters that are set up wrongly, or run out of room: the doctor names each mistake, and its advice cures it."""
+import os
+import shutil
+import signal
+import tempfile
+import time
+from argparse import Namespace
+from collections.abc import Callable
+from contextlib import chdir
+from pathlib import Path
+
+from advice import command, curing, doctor_of
+from launcher import Member, Process, check, cluster, concord, free_port, run, start_all, until, urls
+from support import CALM, MEBIBYTE, gauge, on_small_disk
+
+
+def main(_: Namespace) -> None:
+    scenes: list[Callable[[], None]] = [forming, settings, unit_file, access, limits, memory, full_disk, jobs]
+    for scene in scenes:
+        with chdir(tempfile.mkdtemp(dir=".")):
+            scene()
+        for process in Process.started:
+            process.kill()
+
+
+def restart(member: Member, *flags: str) -> None:
+    member.stop()
+    member.start(*flags)
+
+
+def write_secret(name: str) -> str:
+    Path(name).touch(0o600)
+    Path(name).write_text(f"a secret that is called {name}")
+    return name
+
+
+def forming() -> None:
+    members = cluster([Member(name, flags=CALM) for name in "xyz"])
+    x, y, z = members
+    doctor = doctor_of(members)
+    x.launch()
+    with curing(doctor, "not_formed", "Start all members"):
+        right, y.flags = y.flags, [*CALM, "--cluster", f"x={x.peer},y={y.peer}"]
+        y.launch()
+        z.launch()
+        x.logged("cluster_list_differs")
+        # The line is not repeated, and most others count for 15 s.
+        time.sleep(17)
+        with curing(doctor, "cluster_list_differs", "the same --cluster"):
+            y.process.kill()
+            y.flags = right
+            y.start()
+    y.process.kill()
+    z.process.kill()
+    with curing(doctor, "no_leader", "Start the members that are down"):
+        start_all([y, z])
+
+    shutil.rmtree(z.name)
+    with curing(doctor, "directory_removed", "replace this member"):
+        z.process.kill()
+        concord("--endpoints", urls([x, y]), "member", "remove", "z", "--wait")
+        members.remove(z)
+    stranger = Member("w", flags=CALM).start()
+    with curing(doctor, "two_voters", "Start a third with --join"):
+        members.append(stranger)
+        with curing(doctor, "other_cluster", "--join with an empty directory"):
+            stranger.stop()
+            shutil.rmtree(stranger.name)
+            stranger.start("--join", x.url)
+    Member("v", flags=CALM).launch("--join", x.url, "--advertise-peer", f"127.0.0.1:{free_port()}")
+    with curing(doctor, "membership_changing") as advice:
+        x.concord(*command(advice, "member cancel"))
+
+
+def settings() -> None:
+    member = Member().with_certificate()
+    member.flags += ["--cluster-secret-file", write_secret("secret")]
+    member.wrapper = ["env", "CONCORD_HEARTBEET=40ms"]
+    doctor = doctor_of([member.start()])
+    with curing(doctor, "unknown_variable", "CONCORD_HEARTBEAT"):
+        member.wrapper = ["env", "CONCORD_HEARTBEAT=40ms"]
+        restart(member)
+    restart(member, "--allowed-host", "büro.example")
+    with curing(doctor, "allowed_host_ignored", "in ASCII"):
+        restart(member, "--allowed-host", "xn--bro-hoa.example")
+    restart(member, "--previous-cluster-secret-file", write_secret("previous"))
+    with curing(doctor, "previous_secret_accepted", "restart without"):
+        restart(member)
+    restart(member, "--tls-mode", "optional")
+    with curing(doctor, "plaintext_accepted", "restart without"):
+        restart(member)
+    os.symlink("a", "b")
+    member.name = "b"
+    restart(member)
+    with curing(doctor, "name_ignored", "kept a"):
+        member.name = "a"
+        restart(member)
+    restart(member, "--probe-allow", "127.0.0.1")
+    port = free_port()
+    member.concord("service", "add", "web", "--address", "127.0.0.1", "--port", port, "--check-tcp", port)
+    restart(member)
+    with curing(doctor, "probes_not_allowed", "--probe-allow"):
+        restart(member, "--probe-allow", "127.0.0.1")
+    key = Path(f"{member.tls_directory}/server.key")
+    right = key.read_bytes()
+    key.write_bytes(right[:100])
+    member.process.signal(signal.SIGHUP)
+    # Without a signal, a member reads the files once a minute.
+    with curing(doctor, "tls_reload_failed", "correct the files", seconds=90):
+        key.write_bytes(right)
+
+
+def unit_file() -> None:
+    """The file has what systemd would have put into the environment."""
+    file, member = Path("concord.env"), Member()
+    file.write_text("CONCORD_HEARTBEAT=40ms\n")
+    member.wrapper = ["env", "CONCORD_HEARTBEAT=40ms", f"CONCORD_ENVIRONMENT_FILE={file}"]
+    # Root reads every file, unless it has lost this right.
+    member.wrapper += ["setpriv", "--bounding-set", "-dac_override,-dac_read_search"]
+    doctor = doctor_of([member.start()])
+    for text, words in [("CONCORD_HEARTBEAT=often", "'often' is not a valid value"),
+                        ("CONCORD_TLS_DIR=missing", "missing/"), ("export CONCORD_HEARTBEAT=40ms", "'export'")]:
+        file.write_text(text)
+        with curing(doctor, "cannot_restart", words):
+            file.write_text("CONCORD_HEARTBEAT=30ms\n")
+    file.chmod(0)
+    with curing(doctor, "not_examined", "could start again", "Let it read that file"):
+        check("healthy" not in member.concord("doctor"), "unread settings count as healthy")
+        file.chmod(0o644)
+
+
+def access() -> None:
+    run("ip", "address", "add", "10.9.0.1/32", "dev", "lo")
+    flags = ["--allow-unauthenticated", "--cluster-secret-file", write_secret("secret")]
+    member = Member(host="10.9.0.1", flags=flags).start()
+    doctor = doctor_of([member])
+    with curing(doctor, "open_cluster", "who reaches a client port", "concord token init"):
+        restart(member.with_certificate())
+        member.require_tokens()
+    certificates, member.tls_directory = member.tls_directory, None
+    restart(member)
+    with curing(doctor, "plaintext", "--tls-dir"):
+        member.tls_directory = certificates
+        restart(member)
+
+
+def limits() -> None:
+    member = Member().start().ready(6)
+    doctor = doctor_of([member])
+    member.put("/a&b/value", bytes(900_000))
+    member.concord("quota", "set", "/a&b/", "--bytes", "1MiB")
+    with curing(doctor, "quota_full", "concord du '/a&b/'", "concord quota set"):
+        member.concord("quota", "set", "/a&b/", "--bytes", "2MiB")
+    member.concord("settings", "state_bytes_max", "1MiB")
+    with curing(doctor, "state_full", "/a&b/value has") as advice:
+        member.concord(*command(advice, "settings"))
+
+
+def memory() -> None:
+    member = Member().start("--memory", "128MiB").ready(6)
+    doctor = doctor_of([member])
+    for _ in range(40):
+        member.put("/blob", bytes(MEBIBYTE))
+    # For its first minute, such a history is history_short.
+    with curing(doctor, "history_limited", "twice the memory", seconds=90):
+        restart(member, "--memory", "256MiB")
+    # A real control group with so low a limit might end the member.
+    run("mount", "-t", "tmpfs", "none", "/sys/fs/cgroup")
+    Path("/sys/fs/cgroup/memory").mkdir()
+    restart(member)
+
+    def allow(factor: float) -> None:
+        limit = int(factor * gauge(member, "process_resident_memory_bytes"))
+        for file in ("memory.max", "memory/memory.limit_in_bytes"):
+            Path("/sys/fs/cgroup", file).write_text(str(limit))
+
+    allow(1)
+    with curing(doctor, "memory_high", "Give it more"):
+        allow(4)
+    run("umount", "/sys/fs/cgroup")
+
+
+def full_disk() -> None:
+    member = Member()
+    on_small_disk(member, 400)
+    doctor = doctor_of([member.start().ready(6)])
+    space = os.statvfs("a.disk")
+    run("fallocate", "--length", space.f_bavail * space.f_frsize, "a.disk/filler")
+    until(lambda: member.ask("PUT", "/v1/kv/blob", bytes(MEBIBYTE)).status == 507, "a write is refused")
+    with curing(doctor, "disk_full", "Remove other programs' files"):
+        Path("a.disk/filler").unlink()
+    until(lambda: member.ask("PUT", "/v1/kv/blob", bytes(MEBIBYTE)).status < 300, "a write succeeds again")
+
+
+def jobs() -> None:
+    shutil.copytree("/usr/share/zoneinfo/Europe", "zones/Europe")
+    member = Member()
+    member.wrapper = ["env", "TZDIR=zones"]
+    doctor = doctor_of([member.start().ready(6)])
+    report = ["--endpoints", member.url, "lock", "/report", "--once-per", "7d"]
+    concord(*report, "--", "false", code=1)
+    with curing(doctor, "schedule_failed", "/report", "--retry") as advice:
+        concord("--endpoints", member.url, "doctor", code=1)
+        check("failed" in member.concord(*command(advice, "schedules show")), "the run is not shown")
+        concord(*report, "--retry", "--", "true")
+    member.concord("lock", "/retired", "--once-per", "2s", "--", "true")
+    with curing(doctor, "schedule_late", "/retired") as advice:
+        member.concord(*command(advice, "schedules forget"))
+    member.concord("lock", "/london", "--cron", "* * * * *", "--zone", "Europe/London", "--", "true")
+    Path("zones/Europe/London").rename("London")
+    restart(member)
+    # A member reads a zone's file once a minute.
+    with curing(doctor, "schedule_zone_unknown", "Europe/London", "tzdata", seconds=90):
+        Path("London").rename("zones/Europe/London")

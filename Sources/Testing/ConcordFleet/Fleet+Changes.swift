@@ -194,9 +194,13 @@ extension Fleet {
         cluster.scripted.paused = cluster.scripted.members.filter { $0 !== survivor }
         judge.roughUntil = .max
         try cluster.pass(ttl + cluster.random.below(ttl))
-        for service in ["web", draw(["plain", "app", "tag"])] {
-            try checkLookups(of: service, through: machine, areStale: true)
+        try checkLookups(of: "web", through: machine, areStale: true)
+        let other = draw(["plain", "app", "tag"])
+        // An older answer serves until the agent has found the survivor, which may be the last member that it tries.
+        if machine.link?.askedServices.contains(other) == true {
+            try cluster.pass(AgentLimits.watchMilliseconds + 3 * AgentLimits.connectMilliseconds)
         }
+        try checkLookups(of: other, through: machine, areStale: true)
         cluster.scripted.paused = []
         judge.roughUntil = cluster.now + 2 * AgentLimits.callMilliseconds + returnPromise
     }

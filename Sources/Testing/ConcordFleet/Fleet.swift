@@ -182,6 +182,7 @@ package final class Fleet {
     /// Asks each API and DNS for a service.
     func checkLookups(of service: String, through machine: FleetMachine, areStale: Bool) throws {
         let expected = machines.flatMap(\.healthy).filter { $0.service == service }.map(\.address).sorted()
+        machine.link?.askedServices.insert(service)
         func fetch(_ target: String, isConsul: Bool = true) throws -> [UInt8] {
             var request = MemberRequest(
                 method: .get, target: Array(((isConsul ? MachineHeader.consulPrefix : "") + target).utf8))

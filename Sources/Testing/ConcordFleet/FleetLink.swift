@@ -8,6 +8,8 @@ final class FleetLink {
     private let cluster: FleetCluster
     private var roster: MemberRoster<Int>
     private var isFindingSurvivor = false
+    /// The services for which the cache may have an answer.
+    var askedServices: Set<String> = []
     private var cache = LookupCache(bytesMax: AgentLimits.cachedBytesMax, ageMaxMilliseconds: 3_600_000)
 
     /// The system's keep-alives end a connection whose other end has vanished.

@@ -111,6 +111,13 @@ package struct AgentChecks {
         return Dictionary(found.filter { $1 != .passing }, uniquingKeysWith: max)
     }
 
+    /// The instances with a check that has turned good, while the cluster takes it for failing.
+    var recoveries: [ServiceInstanceKey] {
+        checks.values.filter {
+            $0.status?.isGood == false && $0.streak.change(from: $0.status, $0.schedule)?.status.isGood == true
+        }.map(\.name.instance)
+    }
+
     /// The changes that the cluster has yet to learn of.
     package var reports: [MachineReport] {
         sorted.compactMap { _, check in

@@ -37,6 +37,9 @@ struct Reconciler {
     private var repairs = RestoreRepairs()
     /// What the cluster has lost while the machine was away.
     private var lost: [RegistrationSubject] = []
+    /// The failing instances whose recovery is under way, or that may only have failed because the machine has moved. If
+    /// `remove_after` is quicker than the agent's report, they are restored.
+    private var recovering: Set<ServiceInstanceKey> = []
     /// Those that met a limit, which wait for the next refresh so that they hold nothing back.
     private var postponed: [RegistrationSubject] = []
 
@@ -68,6 +71,7 @@ struct Reconciler {
     mutating func advance(_ current: Attachment, _ desk: inout Desk) {
         if current.number != attachment?.number {
             if let old = attachment?.view.address { remembered.move(from: old, to: current.view.address) }
+            if current.view.address != attachment?.view.address { recovering.formUnion(checks.troubles.keys) }
             hasOnlyMoved =
                 current.lease == attachment?.lease && current.view.cluster == attachment?.view.cluster
                 && current.view.address != attachment?.view.address
@@ -102,6 +106,7 @@ struct Reconciler {
             return read(desk)
         }
         if case let reports = Array(checks.reports.prefix(MachineLimits.reportsMax)), !reports.isEmpty {
+            recovering.formUnion(checks.recoveries)
             return report(reports, checked: [], attachment, desk)
         }
         if let service = files.takeDue(now: desk.now) {
@@ -173,7 +178,7 @@ struct Reconciler {
         case .report(let reports, let checked):
             guard isDone else { return fail(purpose, response.complaint, &desk) }
             checks.reported(reports, now: desk.now)
-            if !checked.isEmpty { isStale = true }
+            if !checked.isEmpty || !recovering.isEmpty { isStale = true }
         case .register(let service):
             isStale = true
             files.registered(service, as: response, &desk)
@@ -212,6 +217,9 @@ struct Reconciler {
         let wasAway = exchange(&view, with: read)?.instances.contains(where: \.isSilent) ?? !hasOnlyMoved
         if refreshAt <= desk.now || wasAway { refreshAt = desk.now + AgentLimits.refreshMilliseconds }
         desk.effects.members = read.members
+        lost += remembered.missing(from: read).filter { recovering.contains(where: $0.names) && !lost.contains($0) }
+        let failing = read.instances.filter { $0.checks.contains { $0.status?.isGood == false } }
+        recovering.formIntersection(failing.map(\.key))
         if repairs.compare(read, remembered) { remembered.outdateAll() }
         if wasAway {
             lost = remembered.missing(from: read).filter { !postponed.contains($0) }

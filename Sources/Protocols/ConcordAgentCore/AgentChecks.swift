@@ -26,6 +26,7 @@ package struct AgentChecks {
         var streak = CheckStreak()
         var dueAt: UInt64
         var isRunning = false
+        var hasJustFailed = false
         /// Whether it began while its instance waited to be checked.
         var isTrial: Bool
     }
@@ -100,6 +101,7 @@ package struct AgentChecks {
         guard var finding = Finding(result) else { return }
         if finding.status == .unreachable { finding.status = .failing }
         checks[id]?.streak.add(finding)
+        checks[id]?.hasJustFailed = !finding.status.isGood
     }
 
     /// The worst status of each instance that does not pass, whether or not the cluster has learned of it.
@@ -110,6 +112,12 @@ package struct AgentChecks {
         }
         return Dictionary(found.filter { $1 != .passing }, uniquingKeysWith: max)
     }
+
+    /// The instances with a check whose latest run has failed.
+    var failingNow: [ServiceInstanceKey] { checks.values.filter(\.hasJustFailed).map(\.name.instance) }
+
+    /// The instances with a check of which the cluster has no good result.
+    var notGood: [ServiceInstanceKey] { checks.values.filter { $0.status?.isGood != true }.map(\.name.instance) }
 
     /// The instances with a check that has turned good, while the cluster takes it for failing.
     var recoveries: [ServiceInstanceKey] {

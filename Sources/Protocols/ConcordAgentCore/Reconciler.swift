@@ -37,8 +37,8 @@ struct Reconciler {
     private var repairs = RestoreRepairs()
     /// What the cluster has lost while the machine was away.
     private var lost: [RegistrationSubject] = []
-    /// The failing instances whose recovery is under way, or that may only have failed because the machine has moved. If
-    /// `remove_after` is quicker than the agent's report, they are restored.
+    /// The instances that may be failing only for want of the agent's report: they are new, have recovered, or have moved
+    /// with the machine. If `remove_after` is quicker than that report, they are restored.
     private var recovering: Set<ServiceInstanceKey> = []
     /// Those that met a limit, which wait for the next refresh so that they hold nothing back.
     private var postponed: [RegistrationSubject] = []
@@ -58,6 +58,9 @@ struct Reconciler {
         case .registered(let registration):
             remembered.add(registration)
             repairs.spare(registration.subject)
+            if let service = registration.subject.service {
+                recovering.insert(ServiceInstanceKey(service: service, id: registration.subject.id))
+            }
         case .removed(let removal):
             remembered.remove(removal.subject)
             repairs.note(removal)
@@ -83,6 +86,7 @@ struct Reconciler {
             files.needsLoad = true
             checks.endTrials()
         }
+        if view != nil, !recovering.isEmpty { recovering.subtract(checks.failingNow) }
         guard pending == nil, retryAt <= desk.now else { return }
         guard let (purpose, request) = nextCall(current, &desk) else { return }
         pending = (desk.send(request), purpose)
@@ -217,9 +221,9 @@ struct Reconciler {
         let wasAway = exchange(&view, with: read)?.instances.contains(where: \.isSilent) ?? !hasOnlyMoved
         if refreshAt <= desk.now || wasAway { refreshAt = desk.now + AgentLimits.refreshMilliseconds }
         desk.effects.members = read.members
-        lost += remembered.missing(from: read).filter { recovering.contains(where: $0.names) && !lost.contains($0) }
-        let failing = read.instances.filter { $0.checks.contains { $0.status?.isGood == false } }
-        recovering.formIntersection(failing.map(\.key))
+        if !isStale {
+            lost += remembered.missing(from: read).filter { recovering.contains(where: $0.names) && !lost.contains($0) }
+        }
         if repairs.compare(read, remembered) { remembered.outdateAll() }
         if wasAway {
             lost = remembered.missing(from: read).filter { !postponed.contains($0) }
@@ -229,5 +233,6 @@ struct Reconciler {
         }
         files.compare(read, &desk)
         checks.adopt(read.instances, commands: files.commands, now: desk.now)
+        if !isStale { recovering.formIntersection(checks.notGood) }
     }
 }

@@ -29,6 +29,8 @@ struct Reconciler {
     private var hasOnlyMoved = false
     private var refreshAt: UInt64 = 0
     private var pending: (id: AgentCall.ID, purpose: Purpose)?
+    /// The reports of earlier attachments that are still under way, and so may overtake newer ones.
+    private var strays: [AgentCall.ID: [ServiceInstanceKey]] = [:]
     /// No call is made before this time, because the last one has failed.
     private var retryAt: UInt64 = 0
 
@@ -81,6 +83,7 @@ struct Reconciler {
                 && view?.instances.contains(where: \.isSilent) == false
             attachment = current
             view = nil
+            if case (let id, .report(let reports, _))? = pending { strays[id] = reports.map(\.instance) }
             pending = nil
             retryAt = 0
             files.needsLoad = true
@@ -165,6 +168,10 @@ struct Reconciler {
     mutating func receive(
         _ answer: AgentCall.Answer, of id: AgentCall.ID, _ keeper: inout MachineKeeper, _ desk: inout Desk
     ) {
+        if let instances = strays.removeValue(forKey: id) {
+            recovering.formUnion(instances)
+            isStale = true
+        }
         guard let (call, purpose) = pending, call == id, let number = attachment?.number else { return }
         pending = nil
         let response: ServiceResponse

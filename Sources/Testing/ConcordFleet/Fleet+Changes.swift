@@ -11,6 +11,10 @@ import ConcordState
 package enum FleetChange: CaseIterable, Sendable {
     case serviceFlips, agentRestarts, reboot, replacement, pause, move, clone, scaleIn, partition
     case tokenRotates, tokenIsReplaced, instanceIsRemoved, forceLeave, outage, lostAnswers, moveAndAbsence
+    case reportsGetLost
+
+    /// Lost reports are one of the troubles that the other changes meet by chance.
+    static let drawn = allCases.filter { $0 != .reportsGetLost }
 }
 
 extension Fleet {
@@ -46,6 +50,7 @@ extension Fleet {
             try move(machine)
             try settle()
             try outlastRemoval(machine)
+        case .reportsGetLost: try loseFirstReports(of: machine)
         case .clone: try clone(machine)
         case .scaleIn: try scaleIn()
         case .partition: try partition()
@@ -107,6 +112,21 @@ extension Fleet {
             throw Violation("app on \(machine.name) has outlived its remove_after")
         }
         try promise(returnPromise) { try machine.resume() }
+    }
+
+    /// The machine keeps its lease, but `remove_after` takes a new instance before the agent could say that it is healthy.
+    private func loseFirstReports(of machine: FleetMachine) throws {
+        let key = ServiceInstanceKey(service: Array("app".utf8), id: Array(machine.name.utf8))
+        let time = removeAfter + 2000
+        judge.allow(
+            machine.healthy.filter { $0.service == "app" },
+            until: cluster.now + time + 3 * AgentLimits.callMilliseconds + checkPromise)
+        machine.losesReports = true
+        try administer(.delete, "/v1/services/app/\(machine.name)?lease=none")
+        machine.register("app")
+        try cluster.pass(time)
+        guard cluster.state.health(of: key) == nil else { throw Violation("app has outlived its remove_after") }
+        machine.losesReports = false
     }
 
     // MARK: Power

@@ -46,7 +46,7 @@ package final class Fleet {
             defer { fleet.end() }
             try fleet.begin()
             for position in 0..<(only?.count ?? changesPerSeed) {
-                let change = only?[position] ?? fleet.draw(FleetChange.allCases)
+                let change = only?[position] ?? fleet.draw(FleetChange.drawn)
                 result.changes.append(change)
                 try fleet.make(change, isRough: only == nil && fleet.cluster.random.chance(percent: 35))
                 try fleet.settle()

@@ -58,7 +58,8 @@ final class FleetLink {
             try finish(answer.map { .success($0) } ?? .failure(.abandoned))
         }
         poll(look, while: { !isOver })
-        guard !machine.isCutOff else { return }
+        let isReport = request.method == .post && request.target.starts(with: "/v1/machines/".utf8)
+        guard !machine.isCutOff, !(machine.losesReports && isReport) else { return }
         cluster.send(request, from: source, to: member, patience: Self.connectionMilliseconds) { [machine] response in
             if !machine.isCutOff, source == machine.address { answer = response }
             try look()

@@ -23,6 +23,8 @@ final class FleetMachine {
     var hasWebRun = true
     /// Whether its packets vanish.
     var isCutOff = false
+    /// Whether only its agent's reports vanish.
+    var losesReports = false
     private(set) var isRunning = true
     private(set) var isPaused = false
     /// The program's session, and whether the program still relies on it.
@@ -155,7 +157,7 @@ final class FleetMachine {
         ["name": "up", "tcp": "\(host):\(port)", "interval": "1s", "timeout": "500ms", "fall": 2, "rise": 1]
     }
 
-    private func register(_ service: String) {
+    func register(_ service: String) {
         let (isConsul, source) = (service == "tag", address)
         let app: JSON = [
             "lease": "none", "address": address, "port": 82, "checks": [Self.check(port: 82, host: address)],

@@ -190,7 +190,7 @@ extension HistoryChecker {
             let summary = ["Zookeeper version: 3.9", "\nZxid: 0x\(zxid)\nMode: ", "\nNode count: \(count)\n"]
             let parts = [
                 "ruok": ["imok"], "isro": ["rw"], "kill": ["not in the whitelist"], "srvr": summary,
-                "stat": summary + ["Clients:\n", " /\(command.address)["], "cons": [" /\(command.address)["],
+                "stat": summary + ["Clients:\n", " /\(command.address):0["], "cons": [" /\(command.address):0["],
                 "envi": ["zookeeper.version=3.9"], "wchs": ["Total watches:"],
                 "conf": ["minSessionTimeout=\(APIHistory.sessionMilliseconds.lowerBound)\n"],
                 "mntr": ["zk_znode_count\t\(count)\n"]

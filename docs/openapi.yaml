@@ -2805,7 +2805,7 @@ paths:
         - $ref: "#/components/parameters/cluster"
       requestBody:
         required: false
-        description: If the body or `to` is omitted, the leader chooses the most up-to-date follower.
+        description: If the body or `to` is omitted, the leader chooses by priority and distance.
         content:
           application/json:
             schema: {$ref: "#/components/schemas/LeaderWish"}
@@ -4438,6 +4438,8 @@ components:
               id: {type: string}
               name: {type: string}
               role: {type: string, enum: [voter, learner, incoming, outgoing]}
+              observer: {type: boolean, description: "True for an observer, which is a `learner` for good; otherwise absent."}
+              priority: {type: integer, description: From 0 to 100; absent below feature level 6.}
               leader: {type: boolean}
               peer_address: {type: string}
               client_url: {type: string}
@@ -4454,6 +4456,8 @@ components:
             number: {type: integer}
             add: {type: array, items: {$ref: "#/components/schemas/NewMember"}}
             remove: {type: array, items: {type: string}}
+            voters: {type: array, items: {type: string}}
+            observers: {type: array, items: {type: string}}
             cancelled: {type: boolean}
             waits_for: {type: string, description: A human-readable description of what the change is waiting for.}
     NewMember:
@@ -4466,11 +4470,26 @@ components:
         peer: {type: string, description: "HOST:PORT of the peer port."}
     MemberChange:
       type: object
-      description: At least one of `add` and `remove` must be non-empty.
+      description: At least one field must be non-empty. All but `add` and `remove` need feature level 6.
       additionalProperties: false
       properties:
         add: {type: array, maxItems: 64, items: {$ref: "#/components/schemas/NewMember"}}
         remove: {type: array, maxItems: 64, items: {type: string, pattern: "^[0-9a-fA-F]{32}$"}}
+        voters:
+          type: array
+          description: The ids of the observers that get a vote, once they have caught up.
+          maxItems: 64
+          items: {type: string, pattern: "^[0-9a-fA-F]{32}$"}
+        observers:
+          type: array
+          description: The ids of the members, present or added, that serve without a vote.
+          maxItems: 64
+          items: {type: string, pattern: "^[0-9a-fA-F]{32}$"}
+        priorities:
+          type: object
+          description: By id. A leader hands over to a healthy voter with a higher priority. A new member has 50.
+          maxProperties: 64
+          additionalProperties: {type: integer, minimum: 0, maximum: 100}
     MemberChangeNumber:
       type: object
       required: [change]

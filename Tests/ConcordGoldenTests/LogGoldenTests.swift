@@ -51,6 +51,10 @@ import Testing
                 .changeMembers(
                     ChangeMembersOperation(add: [MemberAddition(id: 11, name: "d", peerAddress: "h:1")], remove: [3]))
             ),
+            (
+                "assign roles and priorities",
+                .changeMembers(.init(assignments: .init(voters: [1], observers: [2], priorities: [.init(of: 3, 100)])))
+            ),
             ("cancel a change of members", .cancelMemberChange),
             (
                 "member info",

@@ -173,6 +173,12 @@ import Testing
         ),
         ("vitals", .vitals(CapacityGoldenTests.vitals)),
         ("health", .health(report)),
+        (
+            "candidacy",
+            .candidacy(
+                Candidacy(isAble: true, reachedCount: 2, quorumMilliseconds: 3, starvedMilliseconds: 4), sentAt: 5)
+        ),
+        ("candidacy echo", .candidacyEcho(sentAt: 5)),
     ]
 
     private static var report: HealthReport {

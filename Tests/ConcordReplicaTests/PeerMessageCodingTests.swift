@@ -26,6 +26,8 @@ import Testing
         .stateReport(StateReport(points: [], isStateDiverged: true)),
         .snapshotRequest(from: LogIndex(900)),
         .vitals(Vitals()),
+        .candidacy(Candidacy(isAble: true, reachedCount: 2, quorumMilliseconds: 60, starvedMilliseconds: 0), sentAt: 7),
+        .candidacyEcho(sentAt: 7),
         .health(
             HealthReport(
                 wallMilliseconds: .max, checkedMilliseconds: .max,

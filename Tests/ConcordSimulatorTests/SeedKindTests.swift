@@ -5,7 +5,7 @@ import Testing
 @Suite struct SeedKindTests {
     /// The episodes of the scenarios run in the targets of their modules.
     @Test(arguments: [
-        SeedKind.tree, .api, .tenants, .holders, .etcd, .consul, .mixed, .badWorld, .library, .neighbours,
+        SeedKind.tree, .api, .tenants, .holders, .etcd, .consul, .mixed, .badWorld, .library, .neighbours, .sites,
     ])
     func `a seed of each model is clean`(kind: SeedKind) {
         for seed in kind.seeds.dropFirst().prefix(kind == .api ? 5 : 1) {

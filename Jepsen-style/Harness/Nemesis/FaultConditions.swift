@@ -5,6 +5,8 @@ package struct FaultConditions: Sendable {
     /// The members that cannot be counted on, but may still lead.
     package var impaired: Set<Int>
     package var cuts: Set<LinkProxy.Route>
+    /// The members that have no vote.
+    package var observers: Set<Int> = []
     /// How long one write may take while there is a leader.
     var writeTime = Duration.seconds(1)
     /// How long a member may commit no write. The promise is ten election timeouts; four times that suit a busy machine.
@@ -23,7 +25,8 @@ package struct FaultConditions: Sendable {
     package func promisedMembers(of count: Int) -> [Int] {
         let running = (0..<count).filter { !down.contains($0) }
         let healthy = running.filter { !impaired.contains($0) }
-        let quorum = count / 2 + 1
+        let quorum = (count - observers.count) / 2 + 1
+        let voters = running.filter { !observers.contains($0) }
         func areConnected(_ one: Int, _ other: Int) -> Bool {
             !cuts.contains(.init(from: one, to: other)) && !cuts.contains(.init(from: other, to: one))
         }
@@ -33,8 +36,8 @@ package struct FaultConditions: Sendable {
                     hasClique(of: size - 1, among: members.filter { $0 > first && areConnected(first, $0) })
                 }
         }
-        guard hasClique(of: quorum, among: healthy) else { return [] }
-        let possibleLeaders = running.filter { leader in running.count { areConnected(leader, $0) } >= quorum }
+        guard hasClique(of: quorum, among: healthy.filter(voters.contains)) else { return [] }
+        let possibleLeaders = voters.filter { leader in voters.count { areConnected(leader, $0) } >= quorum }
         return healthy.filter { member in possibleLeaders.allSatisfy { areConnected(member, $0) } }
     }
 
@@ -44,6 +47,7 @@ package struct FaultConditions: Sendable {
         both.down.formUnion(other.down)
         both.impaired.formUnion(other.impaired)
         both.cuts.formUnion(other.cuts)
+        both.observers.formUnion(other.observers)
         both.writeTime += other.writeTime
         both.patience += other.patience
         both.keepsLeader = false

@@ -2,7 +2,7 @@
 struct NemesisKind: Sendable {
     enum Need {
         case fakeClock, faultyDisk, slowSyncs, prlimit, concord, oldServer
-        /// The other members must be a quorum, because the fault destroys one member's data.
+        /// The other members must be a quorum, because the fault destroys one member's data or takes its vote.
         case spareMember
         /// The fault applies only to the workload `jobs`.
         case jobs
@@ -93,6 +93,10 @@ struct NemesisKind: Sendable {
         .init("library-pause", LibraryNemesis.pause, "library: SIGSTOP to its programs", .library),
         .init("library-cut", LibraryNemesis.cut, "library: its programs reach no member", .library),
         .init("lost-answers", LostAnswersNemesis(), "library: connections break after a request", .library),
+        .init(
+            "observers", ObserverNemesis(), "a minority serves as observers, and priorities change", .concord,
+            .spareMember),
+        .init("replace", ReplacementNemesis(), "a new member joins in a dead one's place", .concord, .spareMember),
     ]
 
     static let names = all.map(\.name)

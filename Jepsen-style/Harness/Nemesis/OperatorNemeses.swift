@@ -22,6 +22,37 @@ struct MembershipNemesis: Nemesis {
     }
 }
 
+/// Kills a member, and later lets a new one with the same name and addresses take its place in one change.
+struct ReplacementNemesis: Nemesis {
+    func strike(_ context: FaultContext, _ random: inout RunRandom) throws -> InjectedFault? {
+        let target = context.cluster.targets(.one, &random)[0]
+        let id = try context.memberIDs()[target]
+        context.cluster.hold([target])
+        return InjectedFault(
+            members: [target], description: "killed \(context.cluster.names([target])) for good",
+            duration: random.duration(0...2), conditions: FaultConditions(down: [target]),
+            heal: { "the new member \(try context.joinAgain(target, replacing: id)) took its place" })
+    }
+}
+
+/// Makes a minority observers, whose clients stay with them, and gives all members new priorities.
+struct ObserverNemesis: Nemesis {
+    func strike(_ context: FaultContext, _ random: inout RunRandom) throws -> InjectedFault? {
+        let members = context.cluster.addresses.indices
+        let observers = Array(members.shuffled(using: &random).prefix((members.count - 1) / 2))
+        try context.assign(observers: observers, priorities: members.map { _ in 50 * Int64(random.below(3)) })
+        var conditions = FaultConditions()
+        conditions.observers = Set(observers)
+        return InjectedFault(
+            members: observers, description: "observers: \(context.cluster.names(observers))",
+            duration: random.duration(5...12), conditions: conditions,
+            heal: {
+                try context.assign(observers: [], priorities: members.map { _ in 50 })
+                return evidence("observers that got their vote back", observers.count)
+            })
+    }
+}
+
 /// Mixes old and new builds during the first half of a run, then completes the upgrade. Members start as old builds.
 struct UpgradeNemesis: Nemesis {
     private static let name = "upgrade"
@@ -59,27 +90,68 @@ extension FaultContext {
         try require("\(cluster.names([member])) was removed") {
             guard let (port, list) = settledMembers() else { return false }
             guard let id = entry(of: member, in: list)?["id"] else { return true }
-            let request = HTTPClient.Request(
-                "POST", "/v1/cluster/change", headers: [("Content-Type", "application/json")],
-                body: Array(HistoryValue.object(["remove": .list([id])]).json.utf8))
-            _ = HTTPClient().send(request, to: port, within: .seconds(1))
+            request(["remove": .list([id])], at: port)
             return false
         }
     }
 
-    /// Wipes a member that is removed and held, releases it and waits until it is a voter.
+    /// Returns when the cluster shows these roles and priorities.
+    fileprivate func assign(observers: [Int], priorities: [Int64]) throws {
+        let ids = try memberIDs()
+        let change: KeyValuePairs<String, HistoryValue?> = [
+            "observers": .list(observers.map { .text(ids[$0]) }),
+            "voters": .list(ids.indices.filter { !observers.contains($0) }.map { .text(ids[$0]) }),
+            "priorities": .map(Dictionary(zip(ids.map(HistoryValue.text), priorities.map(HistoryValue.int))) { $1 }),
+        ]
+        try require("the members had their new roles and priorities") {
+            guard let (port, list) = settledMembers() else { return false }
+            let isDone = ids.indices.allSatisfy { member in
+                let entry = entry(of: member, in: list)
+                return (entry?["observer"] != nil) == observers.contains(member)
+                    && entry?["priority"]?.int == priorities[member]
+            }
+            if !isDone { request(change, at: port) }
+            return isDone
+        }
+    }
+
+    /// Both callers need feature level 6.
+    fileprivate func memberIDs() throws -> [String] {
+        var entries: [HistoryValue] = []
+        try require("the cluster listed its members") {
+            guard let (_, list) = settledMembers() else { return false }
+            entries = cluster.addresses.indices.compactMap { entry(of: $0, in: list) }
+            return entries.count == cluster.addresses.count
+        }
+        guard entries.allSatisfy({ $0["feature_level"]?.int ?? 6 >= 6 }) else {
+            throw RunError("it needs release 0.5.0 or later")
+        }
+        return entries.compactMap { $0["id"]?.text }
+    }
+
+    private func request(_ change: KeyValuePairs<String, HistoryValue?>, at port: UInt16) {
+        let request = HTTPClient.Request(
+            "POST", "/v1/cluster/change", headers: [("Content-Type", "application/json")],
+            body: Array(HistoryValue.object(change).json.utf8))
+        _ = HTTPClient().send(request, to: port, within: .seconds(1))
+    }
+
+    /// Wipes a member that is held, and removed or to be replaced, releases it and waits until it is a voter.
     /// - Returns: its new ID.
     @discardableResult
-    func joinAgain(_ member: Int) throws -> String {
+    func joinAgain(_ member: Int, replacing predecessor: String? = nil) throws -> String {
         try cluster.disks[member].wipe()
         let ports = cluster.addresses.map(\.clientPort)
-        cluster.configure(member) { $0.joinPorts = ports.filter { $0 != ports[member] } }
+        cluster.configure(member) { launch in
+            launch.joinPorts = ports.filter { $0 != ports[member] }
+            launch.predecessor = predecessor
+        }
         try cluster.release([member])
         var id = ""
         try require("a new \(cluster.names([member])) joined") {
             guard let (_, list) = settledMembers(), let entry = entry(of: member, in: list) else { return false }
             id = entry["id"]?.text ?? ""
-            return entry["role"] == .text("voter") && cluster.isServing(member)
+            return entry["role"] == .text("voter") && id != predecessor && cluster.isServing(member)
         }
         return id
     }

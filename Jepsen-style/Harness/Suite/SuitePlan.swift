@@ -9,8 +9,8 @@ package enum SuitePlan {
         /// Whether the run takes five times as long.
         package var isLong = false
 
-        /// Among three members, these partitions only isolate one member or cut one direction.
-        var membersCount: Int { nemeses.contains("ring") || nemeses.contains("halves") ? 5 : 3 }
+        /// Among three members, these partitions only isolate one member or cut one direction, and observers leave two voters.
+        var membersCount: Int { nemeses.contains(where: ["ring", "halves", "observers"].contains) ? 5 : 3 }
     }
 
     /// Every workload once, and every specific fault at least once, except for those of `lengthy`.
@@ -77,6 +77,15 @@ package enum SuitePlan {
     /// In the full suite, each workload of a library also meets each of these.
     private static let libraryMembers = ["kill", "pause", "partition"]
 
+    /// Clients of each protocol at observers, and members that are replaced in one step.
+    private static let sites: KeyValuePairs = [
+        "reads": "observers", "set": "replace", "register": "observers kill partition",
+        "lock": "observers pause kill-one",
+        "watch": "observers delay restart", "zookeeper": "observers kill-one partition",
+        "grpc": "observers kill-one pause",
+        "mix": "observers replace partition",
+    ]
+
     private static let pairsCount = 40
 
     package static func libraryRuns(of suite: String, seed: UInt64) -> [Run] {
@@ -105,6 +114,7 @@ package enum SuitePlan {
             for faults in quickJobs { add("jobs", faults.split(separator: " ").map(String.init)) }
             for (workload, faults) in aimed { add(workload, [String(faults.prefix { $0 != " " })], isBrief: true) }
             add("service", agents, isBrief: true)
+            add("reads", ["observers", "replace", "pause"])
             return runs
         }
         for (workload, faults) in singles {
@@ -131,6 +141,7 @@ package enum SuitePlan {
             add(workload, scheduleFaults)
             runs[runs.count - 1].isLong = true
         }
+        for (workload, faults) in sites { add(workload, faults.split(separator: " ").map(String.init)) }
         return runs
     }
 }

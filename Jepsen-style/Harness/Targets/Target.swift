@@ -23,6 +23,8 @@ struct MemberLaunch: Sendable {
     let peers: String
     /// If not empty, the member joins a running cluster through these client ports.
     var joinPorts: [UInt16] = []
+    /// The ID of the member in whose place it joins.
+    var predecessor: String?
     /// Replaces the target's server.
     var program: String?
     var featureLevelMax: Int64?
@@ -68,7 +70,7 @@ struct ConcordTarget: Target {
             command += ["--cluster", member.peers]
         } else {
             let urls = member.joinPorts.map { "http://127.0.0.1:\($0)" }.joined(separator: ",")
-            command += ["--join", urls]
+            command += ["--join", urls] + (member.predecessor.map { ["--replace", $0] } ?? [])
         }
         if let snapshotAfter { command += ["--snapshot-after", snapshotAfter] }
         if let level = member.featureLevelMax { command += ["--feature-level-max", "\(level)"] }

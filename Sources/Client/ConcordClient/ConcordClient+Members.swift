@@ -58,6 +58,26 @@ extension ConcordClient {
         return try await memberChange("POST", body: JSONDocument.encode(document))
     }
 
+    /// Starts an atomic change of the members' roles and priorities. It has finished when `cluster()` no longer reports
+    /// its number.
+    /// - Parameters:
+    ///   - voters: the ids of the observers that get a vote, once they have caught up.
+    ///   - observers: the ids of the voters that become observers.
+    ///   - priorities: by id, from 0 to 100. A leader hands over to a voter with a higher one.
+    /// - Returns: the number of the change.
+    /// - Throws: `conflict` if another change is in progress or no voter would remain; `notFound` for an unknown id; or a
+    ///   common error.
+    @discardableResult
+    public func assignMembers(
+        voters: [String] = [], observers: [String] = [], priorities: [String: Int] = [:]
+    ) async throws(ConcordError) -> UInt64 {
+        var document = MemberChangeRequest()
+        document.voters = voters
+        document.observers = observers
+        document.priorities = priorities
+        return try await memberChange("POST", body: JSONDocument.encode(document))
+    }
+
     /// Cancels the membership change in progress, if that is still possible.
     /// - Returns: the number of the change.
     /// - Throws: `conflict` if no change is in progress or it is too late to cancel; or a common error.

@@ -80,6 +80,10 @@ public struct ClusterStatus: Hashable, Sendable {
         public let name: String
         /// `voter`, `learner`, `incoming` or `outgoing`.
         public let role: String
+        /// Whether this member is a learner for good: it serves clients, and nothing waits for it.
+        public let isObserver: Bool
+        /// From 0 to 100. A leader hands over to a voter with a higher one. It is `nil` below feature level 6.
+        public let priority: Int?
         /// Whether this member is the leader.
         public let isLeader: Bool
         /// The address that other members connect to.
@@ -99,6 +103,8 @@ public struct ClusterStatus: Hashable, Sendable {
             id = document.id
             name = document.name
             role = document.role
+            isObserver = document.observer ?? false
+            priority = document.priority
             isLeader = document.isLeader
             peerAddress = document.peerAddress
             clientURL = document.clientURL

@@ -31,6 +31,8 @@ extension PeerMessage {
         static let recollection: UInt8 = 26
         static let vitals: UInt8 = 27
         static let health: UInt8 = 28
+        static let candidacy: UInt8 = 29
+        static let candidacyEcho: UInt8 = 30
     }
 
     private var tag: UInt8 {
@@ -60,6 +62,8 @@ extension PeerMessage {
         case .recollection: Tag.recollection
         case .vitals: Tag.vitals
         case .health: Tag.health
+        case .candidacy: Tag.candidacy
+        case .candidacyEcho: Tag.candidacyEcho
         }
     }
 
@@ -126,6 +130,11 @@ extension PeerMessage {
             vitals.encode(into: &writer)
         case .health(let report):
             report.encode(into: &writer)
+        case .candidacy(let candidacy, let sentAt):
+            candidacy.encode(into: &writer)
+            writer.write(sentAt)
+        case .candidacyEcho(let sentAt):
+            writer.write(sentAt)
         }
     }
 
@@ -174,6 +183,8 @@ extension PeerMessage {
         case Tag.recollection: self = .recollection(try Recollection(decoding: &reader))
         case Tag.vitals: self = .vitals(try Vitals(decoding: &reader))
         case Tag.health: self = .health(try HealthReport(decoding: &reader))
+        case Tag.candidacy: self = .candidacy(try Candidacy(decoding: &reader), sentAt: try reader.readUInt64())
+        case Tag.candidacyEcho: self = .candidacyEcho(sentAt: try reader.readUInt64())
         default: throw .invalid
         }
         try reader.finish()

@@ -49,6 +49,10 @@ package enum PeerMessage: Equatable, Sendable {
     indirect case vitals(Vitals)
     /// Goes to every member that supports feature level 6, about once a second.
     indirect case health(HealthReport)
+    /// Goes from each voter to the others that support feature level 6, about once a second and when it changes.
+    indirect case candidacy(Candidacy, sentAt: UInt64)
+    /// Returns the time of a candidacy at once, by which its sender measures the round trip.
+    case candidacyEcho(sentAt: UInt64)
 }
 
 /// A member's replication progress as seen by the leader.

@@ -10,6 +10,7 @@ extension Replica {
         recordContact(of: peer)
         sendRecollection(to: peer)
         snapshotTransfers.reconnected(peer.id)
+        sendCandidacy(to: peer.id)
         notifyIfRemoved(peer.id)
         if formation != nil {
             handleListedPeer(peer)
@@ -68,6 +69,8 @@ extension Replica {
         case .recollection(let recollection): receive(recollection, from: sender)
         case .vitals(let vitals): receive(vitals, from: sender)
         case .health(let report): receive(report, from: sender)
+        case .candidacy(let candidacy, let sentAt): receive(candidacy, sentAt: sentAt, from: sender)
+        case .candidacyEcho(let sentAt): receiveEcho(of: sentAt, from: sender)
         }
     }
 }

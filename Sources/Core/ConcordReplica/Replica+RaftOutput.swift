@@ -53,6 +53,7 @@ extension Replica {
     mutating func raftStatusChanged(to raftStatus: RaftStatus) {
         noteLeaderChange(to: raftStatus)
         self.raftStatus = raftStatus
+        noteSuccessor()
         noteLeaderURL()
         outage.follow(raftStatus, now: now)
         reads.resumeBarriers(dueBy: .max)

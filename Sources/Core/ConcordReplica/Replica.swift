@@ -66,6 +66,7 @@ package struct Replica: Sendable {
     // Leadership transfers.
     var transfers: TransferTable
     var takeovers = TakeoverBackoff()
+    var succession = Succession()
 
     // Reads.
     var reads: ReadTable
@@ -181,6 +182,7 @@ package struct Replica: Sendable {
             polls.endWaits()
             cutPollsShort()
             endLockWaits(dueBy: .max)
+            renewCandidacy()
         }
     }
 

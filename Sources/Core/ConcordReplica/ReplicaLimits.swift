@@ -146,6 +146,24 @@ package enum ReplicaLimits {
     static let takeoverPauseMilliseconds: ClosedRange<UInt64> = 2500...600_000
     /// A member that limps within this time of asking for the office has done no better.
     static let takeoverTrialMilliseconds: UInt64 = 20_000
+    /// Candidacies come once a second, so a longer gap shows that the member or its link was away.
+    static let candidacyGapMilliseconds: UInt64 = 1600
+    /// A voter counts as reached for this long after its echo, which allows for the loss of one.
+    static let echoValidMilliseconds: UInt64 = 2500
+    /// The round trips that are kept for each voter.
+    static let echoesMax = 5
+    /// Round trips within one site differ by this much.
+    static let distanceNoiseMilliseconds: UInt64 = 2
+    /// A member gets the lead by its priority once it has been fit for this long.
+    static let steadyMilliseconds: UInt64 = 3000
+    /// A new leader first serves what has waited for the election.
+    static let tenureMillisecondsMin: UInt64 = 1000
+    /// How long a member is passed over after its first, second and later failures as the leader.
+    package static let leadHoldsMilliseconds: [UInt64] = [steadyMilliseconds, 30_000, 120_000, 300_000]
+    /// Its failures are forgotten this long after that.
+    static let leadFailureMemoryMilliseconds: UInt64 = 300_000
+    /// A disk whose syncs take this long is slow.
+    package static let slowSyncMicroseconds: UInt64 = 50_000
     /// A leader leaves a series of stalls out of lease time until they add up to this.
     static let leaseStallsLeftOutMilliseconds: UInt64 = 1000
     /// This much time without a stall ends a series.

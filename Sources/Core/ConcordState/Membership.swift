@@ -30,17 +30,20 @@ package struct Membership: Equatable, Sendable {
     // MARK: Commands
 
     /// Validates and starts a membership change, and returns its number.
-    mutating func begin(_ requested: ChangeMembersOperation) throws(RefusalError) -> UInt64 {
-        guard !requested.add.isEmpty || !requested.remove.isEmpty, !requested.hasDuplicates else {
-            throw RefusalError(.invalidRequest)
-        }
+    mutating func begin(_ requested: ChangeMembersOperation, at level: UInt16) throws(RefusalError) -> UInt64 {
+        guard !requested.isEmpty, !requested.hasDuplicates else { throw RefusalError(.invalidRequest) }
         guard change == nil, !isJoint else { throw RefusalError(.memberChangeUnderWay, number: change?.number) }
         for id in requested.remove where !members.contains(where: { $0.id == id }) {
             throw RefusalError(.memberNotFound)
         }
+        let assignments = requested.assignments
+        let named = members.map(\.id) + requested.add.map(\.id)
+        guard assignments.members.allSatisfy(named.contains) else { throw RefusalError(.memberNotFound) }
+        // A successor may have the address of the member that it replaces, since the handshake tells them apart.
+        let replaced = level >= MemberAssignments.featureLevel ? requested.remove : []
         for addition in requested.add {
             let isKnown = members.contains { member in
-                member.id == addition.id || member.address == addition.peerAddress
+                member.id == addition.id || member.address == addition.peerAddress && !replaced.contains(member.id)
             }
             guard !isKnown, !wasMember(addition.id) else { throw RefusalError(.memberKnown) }
         }
@@ -50,10 +53,14 @@ package struct Membership: Equatable, Sendable {
         guard former.count + members.count + requested.add.count <= StateLimits.formerMembersMax else {
             throw RefusalError(.limitExceeded, number: UInt64(StateLimits.formerMembersMax))
         }
-        let votersLeft = members.count { $0.role == .voter && !requested.remove.contains($0.id) }
-        guard votersLeft + requested.add.count > 0 else { throw RefusalError(.noVoterLeft) }
+        let begun = MemberChange(
+            number: lastNumber + 1, add: requested.add, remove: requested.remove, assignments: assignments)
+        let leaving = requested.remove + assignments.observers
+        let votersLeft = members.count { $0.role == .voter && !leaving.contains($0.id) }
+        guard votersLeft + begun.newVoters.count > 0 else { throw RefusalError(.noVoterLeft) }
         lastNumber += 1
-        change = MemberChange(number: lastNumber, add: requested.add, remove: requested.remove)
+        change = begun
+        endChangeIfDone()
         digest = recomputedDigest
         return lastNumber
     }
@@ -93,6 +100,7 @@ package struct Membership: Equatable, Sendable {
         members = configuration.map { member in
             var member = member
             member.info = before.first { $0.id == member.id }?.info
+            member.priority = before.first { $0.id == member.id }?.priority ?? member.priority
             return member
         }
         endChangeIfDone()
@@ -112,11 +120,31 @@ package struct Membership: Equatable, Sendable {
         let isDone =
             change.isCancelled
             ? !members.contains { $0.role == .learner }
-            : change.add.allSatisfy { role($0.id) == .voter } && change.remove.allSatisfy { role($0) == nil }
-        if isDone { self.change = nil }
+            : change.newVoters.allSatisfy { role($0) == .voter } && change.remove.allSatisfy { role($0) == nil }
+                && change.assignments.observers.allSatisfy { role($0) == .observer }
+        guard isDone else { return }
+        self.change = nil
+        for priority in change.assignments.priorities where !change.isCancelled {
+            guard let position = members.firstIndex(where: { $0.id == priority.member }) else { continue }
+            members[position].priority = priority.value
+        }
     }
 
     // MARK: Encoding
+
+    private enum Flag {
+        /// In a member's role.
+        static let hasPriority: UInt8 = 0x80
+        // These two are in a change.
+        static let isCancelled: UInt8 = 1
+        static let hasAssignments: UInt8 = 2
+    }
+
+    /// The lowest feature level whose builds can decode this.
+    var featureLevel: UInt16 {
+        let isPlain = members.allSatisfy { $0.role != .observer && $0.priority == MemberAssignments.defaultPriority }
+        return isPlain && change?.assignments.isEmpty != false ? 1 : MemberAssignments.featureLevel
+    }
 
     /// The digest of the encoded membership. It is 0 when empty, so it adds nothing to the state hash.
     var recomputedDigest: UInt128 {
@@ -133,15 +161,18 @@ package struct Membership: Equatable, Sendable {
         writer.write(lastNumber)
         writer.write(UInt32(members.count))
         for member in members {
-            writer.write(member.role.rawValue)
+            let hasPriority = member.priority != MemberAssignments.defaultPriority
+            writer.write(member.role.rawValue | (hasPriority ? Flag.hasPriority : 0))
             MemberAddition(id: member.id, name: member.name, peerAddress: member.peerAddress).encode(into: &writer)
+            if hasPriority { writer.write(member.priority) }
         }
         writer.write(UInt32(former.count))
         for id in former { writer.write(id) }
         writer.write(change != nil)
         guard let change else { return }
-        writer.write(change.isCancelled)
-        ChangeMembersOperation(add: change.add, remove: change.remove).encode(into: &writer)
+        writer.write(
+            (change.isCancelled ? Flag.isCancelled : 0) | (change.assignments.isEmpty ? 0 : Flag.hasAssignments))
+        change.operation.encode(into: &writer)
     }
 
     /// Encodes each member's optional info. Version 1 images do not have this section.
@@ -165,11 +196,18 @@ package struct Membership: Equatable, Sendable {
         guard lastNumber <= StateImage.numberMax else { throw .tooLong }
         let each = 1 + MemberAddition.encodedBytesMin
         for _ in 0..<(try reader.readCount(limit: ModelLimits.membersMax, bytesEach: each)) {
-            guard let role = ClusterMember.Role(rawValue: try reader.readUInt8()) else { throw .invalid }
+            let flagged = try reader.readUInt8()
+            guard let role = ClusterMember.Role(rawValue: flagged & ~Flag.hasPriority) else { throw .invalid }
             let read = try MemberAddition(decoding: &reader)
             if let last = members.last, last.id >= read.id { throw .invalid }
             members.append(
                 ClusterMember(id: read.id, name: read.name, peerAddress: read.peerAddress, role: role))
+            guard flagged & Flag.hasPriority != 0 else { continue }
+            let priority = try reader.readUInt8()
+            guard priority <= MemberAssignments.priorityMax, priority != MemberAssignments.defaultPriority else {
+                throw .invalid
+            }
+            members[members.count - 1].priority = priority
         }
         for _ in 0..<(try reader.readCount(limit: StateLimits.formerMembersMax, bytesEach: 16)) {
             let id = try reader.readUInt128()
@@ -178,23 +216,15 @@ package struct Membership: Equatable, Sendable {
         }
         for member in members where wasMember(member.id) { throw .invalid }
         if try reader.readBool() {
-            let isCancelled = try reader.readBool()
-            let requested = try ChangeMembersOperation(decoding: &reader)
-            guard lastNumber > 0, !requested.add.isEmpty || !requested.remove.isEmpty, !requested.hasDuplicates else {
-                throw .invalid
-            }
+            let flags = try reader.readFlags(Flag.isCancelled | Flag.hasAssignments)
+            let requested = try ChangeMembersOperation(
+                decoding: &reader, hasAssignments: flags & Flag.hasAssignments != 0)
+            guard lastNumber > 0, !requested.isEmpty, !requested.hasDuplicates else { throw .invalid }
             change = MemberChange(
-                number: lastNumber, add: requested.add, remove: requested.remove, isCancelled: isCancelled)
+                number: lastNumber, add: requested.add, remove: requested.remove, assignments: requested.assignments,
+                isCancelled: flags & Flag.isCancelled != 0)
         }
         digest = recomputedDigest
-    }
-}
-
-extension ChangeMembersOperation {
-    /// Whether an id or an address appears twice.
-    fileprivate var hasDuplicates: Bool {
-        let ids = add.map(\.id) + remove
-        return Set(ids).count < ids.count || Set(add.map(\.peerAddress)).count < add.count
     }
 }
 

@@ -271,7 +271,7 @@ extension StateMachine {
             if hasShares { tree.quotas.capDebts(at: clock) }
             return .outcome(settingsChanged)
         case .changeMembers(let change):
-            return .outcome(membershipChanged(.memberChangeBegun, try membership.begin(change)))
+            return .outcome(membershipChanged(.memberChangeBegun, try membership.begin(change, at: featureLevel)))
         case .cancelMemberChange:
             return .outcome(membershipChanged(.memberChangeCancelled, try membership.cancel()))
         case .memberInfo(let update):

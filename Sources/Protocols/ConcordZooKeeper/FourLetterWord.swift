@@ -70,7 +70,7 @@ extension ZooKeeperFrontEnd {
     /// `nil` while no leader is known.
     private func mode(in state: StateMachine) -> String? {
         guard gateway.member.hasLeader else { return nil }
-        let voters = state.members.members.filter { $0.role != .learner }
+        let voters = state.members.members.filter { $0.role.votes }
         if gateway.member.isLeader { return voters.count == 1 ? "standalone" : "leader" }
         return voters.contains { $0.id == gateway.member.id && $0.role == .voter } ? "follower" : "observer"
     }
@@ -107,7 +107,7 @@ extension ZooKeeperFrontEnd {
             ("znode_count", "\(state.nodesCount + 1)"), ("watch_count", "\(watches.count)"),
             ("ephemerals_count", "\(state.ephemeralsCount)"),
             ("approximate_data_size", "\(state.stateBytes)"), ("uptime", "\(now - min(startedAt, now))"),
-            ("quorum_size", "\(state.members.members.count { $0.role != .learner })"),
+            ("quorum_size", "\(state.members.members.count { $0.role.votes })"),
         ]
         if let (open, limit) = descriptors?() {
             values += [("open_file_descriptor_count", "\(open)"), ("max_file_descriptor_count", "\(limit)")]
@@ -123,9 +123,9 @@ extension ZooKeeperFrontEnd {
         }
         let synced = connected.filter { $0.lag ?? .max <= ZooKeeperLimits.syncedLagMax }
         return [
-            ("learners", connected.count), ("followers", connected.count { $0.role != .learner }),
-            ("synced_followers", synced.count { $0.role != .learner }),
-            ("synced_observers", synced.count { $0.role == .learner }), ("pending_syncs", 0),
+            ("learners", connected.count), ("followers", connected.count { $0.role.votes }),
+            ("synced_followers", synced.count { $0.role.votes }),
+            ("synced_observers", synced.count { !$0.role.votes }), ("pending_syncs", 0),
         ]
     }
 

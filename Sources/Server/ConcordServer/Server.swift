@@ -155,6 +155,7 @@ package enum Server {
             directory, snapshot: snapshot, listed: listed, peerAddress: addresses.peer, clientURL: addresses.clientURL,
             build: ServerConfiguration.build, seed: SystemRandom.uint64(), now: now)
         start.joins = joins
+        start.joinsAsObserver = configuration.place.isObserver
         let member = member(start, configuration)
         let identity = member.withReplica { $0.identity }
         logListening(record, addresses, directory: configuration.dataDirectory, log: log)
@@ -251,8 +252,7 @@ package enum Server {
         return try JoinThread(
             .init(
                 targets: targets, tls: tls.joinTargets, token: configuration.access.joinToken, addition: addition,
-                boot: identity.boot,
-                ownCluster: identity.clusterID,
+                place: configuration.place, boot: identity.boot, ownCluster: identity.clusterID,
                 expectedCluster: configuration.clusterID), waking: wakeup, log: log)
     }
 

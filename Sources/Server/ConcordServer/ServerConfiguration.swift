@@ -23,6 +23,7 @@ package struct ServerConfiguration: Sendable {
     package var cluster: [ListedMember]?
     /// Client addresses of the running cluster to join (`--join`).
     package var join: [Address]?
+    var place = JoinPlace()
     /// The cluster that this member must belong to (`--cluster-id`).
     package var clusterID: ClusterID?
     /// If `nil`, the URL is derived from `listen`.

@@ -37,16 +37,20 @@ enum FixedWork: String, CaseIterable {
     var defaultKeys: Int { self == .imageWrite || self == .imageRead ? 10_000 : 1000 }
 
     /// - Returns: the number of operations done, which is `count` rounded up to whole turns or images.
-    func run(count: Int, keys: Int) throws(WorkFailure) -> Int {
+    func run(count: Int, keys: Int, observers: Int) throws(WorkFailure) -> Int {
         // All names have the same length, so that every request costs the same.
         let paths = (0..<keys).map { "/load/key-\(1_000_000 + $0)" }
+        func made(_ paths: [String]) throws(WorkFailure) -> MemoryCluster {
+            try cluster(with: paths, observers: observers)
+        }
+        func secured(_ paths: [String]) throws(WorkFailure) -> SecureWork { try SecureWork(made(paths), paths: paths) }
         switch self {
-        case .put: return try serve(paths.map(FixedWork.put), count, perTurn: FixedWork.requestsPerTurn, paths)
-        case .putOne: return try serve(paths.map(FixedWork.put), count, perTurn: 1, paths)
+        case .put: return try serve(paths.map(FixedWork.put), count, perTurn: FixedWork.requestsPerTurn, made(paths))
+        case .putOne: return try serve(paths.map(FixedWork.put), count, perTurn: 1, made(paths))
         case .get:
             let requests = paths.map { FixedWork.request("GET", "/v1/kv" + $0) }
-            return try serve(requests, count, perTurn: FixedWork.requestsPerTurn, paths)
-        case .txn: return try serve(FixedWork.transactions(paths), count, perTurn: 1, paths)
+            return try serve(requests, count, perTurn: FixedWork.requestsPerTurn, made(paths))
+        case .txn: return try serve(FixedWork.transactions(paths), count, perTurn: 1, made(paths))
         case .putWithKey: return try secured(paths).write(count: count, with: .key)
         case .putOfClient: return try secured(paths).write(count: count, with: .client)
         case .getWithToken: return try secured(paths).read(count: count)
@@ -66,21 +70,17 @@ enum FixedWork: String, CaseIterable {
         return (count + keys - 1) / keys * keys
     }
 
-    /// Creates the nodes at `paths` in a new cluster, and then sends it `requests` in a cycle.
-    private func serve(_ requests: [[UInt8]], _ count: Int, perTurn: Int, _ paths: [String]) throws(WorkFailure) -> Int
+    /// Sends `requests` in a cycle.
+    private func serve(_ requests: [[UInt8]], _ count: Int, perTurn: Int, _ cluster: MemoryCluster) throws(WorkFailure)
+        -> Int
     {
-        let cluster = try cluster(with: paths)
-        return try cluster.repeatTurns(count, of: perTurn) { turn throws(WorkFailure) in
+        try cluster.repeatTurns(count, of: perTurn) { turn throws(WorkFailure) in
             try cluster.serve(requests, turn, expecting: "200")
         }
     }
 
-    private func secured(_ paths: [String]) throws(WorkFailure) -> SecureWork {
-        try SecureWork(cluster(with: paths), paths: paths)
-    }
-
-    private func cluster(with paths: [String]) throws(WorkFailure) -> MemoryCluster {
-        let cluster = try MemoryCluster(servesEtcd: self == .kubernetes)
+    private func cluster(with paths: [String], observers: Int) throws(WorkFailure) -> MemoryCluster {
+        let cluster = try MemoryCluster(servesEtcd: self == .kubernetes, observers: observers)
         try cluster.serve([FixedWork.put("/load")], 0..<1, expecting: "201")
         try cluster.serve(paths.map(FixedWork.put), paths.indices, expecting: "201")
         return cluster

@@ -1,6 +1,7 @@
 import ConcordBytes
 import ConcordGateway
 import ConcordModel
+import ConcordRaft
 import ConcordReplica
 import ConcordState
 
@@ -17,8 +18,8 @@ final class MemoryCluster {
     private var clients: [Channel] = []
 
     /// Forms a cluster, and lets time pass until it has a leader and all features.
-    init(servesEtcd: Bool = false) throws(WorkFailure) {
-        let members = (0..<3).map { MemoryMember(number: $0, of: 3, servesEtcd: servesEtcd) }
+    init(servesEtcd: Bool = false, observers: Int = 0) throws(WorkFailure) {
+        let members = (0..<3 + observers).map { MemoryMember(number: $0, of: 3 + observers, servesEtcd: servesEtcd) }
         for member in members {
             member.members = members
             for peer in members where peer !== member { member.meet(peer) }
@@ -36,6 +37,11 @@ final class MemoryCluster {
         self.members = members
         self.leader = leader
         self.now = now
+        guard observers > 0 else { return }
+        let ids = members.filter { $0 !== leader }.prefix(observers).map { #""\#($0.identity.id)""# }
+        let change = #"{"observers":[\#(ids.joined(separator: ","))]}"#
+        try administer(FixedWork.request("POST", "/v1/cluster/change", body: change), expecting: "200")
+        guard leader.member.replica.votersCount == 3 else { throw WorkFailure("the observers still vote") }
     }
 
     var state: StateMachine { leader.member.replica.state }
@@ -95,7 +101,7 @@ final class MemoryCluster {
     private func awaitResponses(_ count: Int, _ status: StaticString) throws(WorkFailure) {
         leader.responses = (0, status)
         leader.isDue = true
-        try MemoryCluster.settle(members, now: now)
+        try MemoryCluster.settle(members, leader: leader, now: now)
         guard leader.responses.count == count else {
             throw WorkFailure("\(leader.responses.count) of \(count) requests were answered")
         }
@@ -109,13 +115,19 @@ final class MemoryCluster {
         }
     }
 
+    /// `Tests/Benchmarks/observer-cost` counts the instructions below this name.
+    @inline(never) private static func leadersTurn(_ leader: MemoryMember, now: UInt64) throws(WorkFailure) {
+        try leader.turn(now: now)
+    }
+
     /// Runs turns until no member has input or work left.
-    private static func settle(_ members: [MemoryMember], now: UInt64) throws(WorkFailure) {
+    private static func settle(_ members: [MemoryMember], leader: MemoryMember? = nil, now: UInt64) throws(WorkFailure)
+    {
         var hasRun = true
         while hasRun {
             hasRun = false
             for member in members where member.isDue {
-                try member.turn(now: now)
+                if member === leader { try leadersTurn(member, now: now) } else { try member.turn(now: now) }
                 hasRun = true
             }
         }

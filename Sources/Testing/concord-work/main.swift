@@ -15,7 +15,8 @@ func run(_ parsed: ParsedArguments) -> ExitCode {
     guard let workload = FixedWork(rawValue: parsed[WorkFlags.workload]) else { return .usage }
     do throws(WorkFailure) {
         let operations = try workload.run(
-            count: parsed[WorkFlags.count], keys: parsed[WorkFlags.keys] ?? workload.defaultKeys)
+            count: parsed[WorkFlags.count], keys: parsed[WorkFlags.keys] ?? workload.defaultKeys,
+            observers: parsed[WorkFlags.observers])
         StandardStream.output.write("\(operations) operations\n")
         return .success
     } catch {
@@ -31,6 +32,8 @@ enum WorkFlags {
         "count", .integer(in: 0...10_000_000), help: "Operations after the setup, rounded up to whole turns or images.")
     static let keys = OptionalFlag(
         "keys", .integer(in: 1...100_000), help: "Keys in the state; by default 1,000, or 10,000 in an image.")
+    static let observers = Flag(
+        "observers", .integer(in: 0...61), default: "0", help: "Observers beside the three voters.")
 
     static let program = CommandDeclaration(
         "concord-work",
@@ -40,6 +43,6 @@ enum WorkFlags {
             or disks. An operation is one request or, for an image, one node with its history. The setup does not \
             depend on the count, so the difference between two runs is the cost of the additional operations.
             """,
-        arguments: [workload, count], flags: [keys],
+        arguments: [workload, count], flags: [keys, observers],
         examples: [.init("put 6400", "A hundred turns of 64 writes"), .init("image-read 20000", "Two images")])
 }

@@ -54,6 +54,12 @@ extension Tool {
     private func moveLeader() async throws(ConcordError) -> ExitCode {
         let leader = try await client.moveLeadership(to: parsed[ToolDeclaration.newLeader])
         printLeader(LeaderOutput(id: leader.id, name: leader.name, url: leader.clientURL, epoch: leader.epoch))
+        let voters = (try? await client.cluster())?.members.filter { $0.role == "voter" } ?? []
+        if let own = voters.first(where: { $0.id == leader.id })?.priority,
+            let preferred = voters.first(where: { $0.priority ?? 0 > own })
+        {
+            note("\(preferred.name) has a higher priority, so the lead will not stay; see 'concord member priority'")
+        }
         return .success
     }
 

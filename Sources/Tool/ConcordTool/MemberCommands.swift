@@ -8,6 +8,8 @@ struct MemberOutput: Encodable {
         var id: String
         var name: String
         var role: String
+        var observer: Bool?
+        var priority: Int?
         var leader: Bool
         var peer: String
         var url: String?
@@ -20,7 +22,7 @@ struct MemberOutput: Encodable {
         var silentMilliseconds: UInt64?
 
         private enum CodingKeys: String, CodingKey {
-            case id, name, role, leader, peer, url, lag, build, state
+            case id, name, role, observer, priority, leader, peer, url, lag, build, state
             case silentMilliseconds = "silent_ms"
             case featureLevel = "feature_level"
         }
@@ -61,6 +63,7 @@ struct ChangeOutput: Encodable {
 private enum RequestedChange: Equatable {
     case adding(String)
     case removing(String)
+    case assigning(String, isObserver: Bool)
     case cancelling
 
     /// Whether `members` reflects the change.
@@ -68,6 +71,7 @@ private enum RequestedChange: Equatable {
         switch self {
         case .adding(let id): members.contains { $0.id == id.lowercased() }
         case .removing(let id): !members.contains { $0.id == id.lowercased() }
+        case .assigning(let id, let isObserver): members.contains { $0.id == id && $0.isObserver == isObserver }
         case .cancelling: true
         }
     }
@@ -82,7 +86,8 @@ extension Tool {
                 id: parsed[ToolDeclaration.memberID], name: parsed[ToolDeclaration.memberName],
                 peerAddress: parsed[ToolDeclaration.peer].description)
             return try await reportChange(try await client.changeMembers(adding: [new]), .adding(new.id))
-        case "remove": return try await removeMember(parsed[ToolDeclaration.memberToRemove])
+        case "remove", "promote", "demote", "priority":
+            return try await changeMember(parsed[ToolDeclaration.memberToChange])
         case "cancel": return try await reportChange(try await client.cancelMemberChange(), .cancelling)
         default: preconditionFailure("a declared command has no implementation")
         }
@@ -103,26 +108,27 @@ extension Tool {
         for condition in conditions {
             let member = condition.member
             let cells: [String] = [
-                member.id, member.name, member.isLeader ? "leader" : member.role, member.peerAddress,
+                member.id, member.name, member.isLeader ? "leader" : member.shownRole, member.peerAddress,
                 member.clientURL ?? "?", condition.shownLag.map { "\($0)" } ?? "-", member.build ?? "?",
                 member.featureLevel.map { "\($0)" } ?? "-", condition.state,
             ]
             table.append(cells.map(Tool.sanitized), lastCell: condition.trouble == nil ? nil : .red)
         }
         console.write([UInt8](table.text(console.style).utf8))
+        if Set(cluster.members.map(\.priority)).count > 1 {
+            let priorities = cluster.members.map { "\(Tool.sanitized($0.name))=\($0.priority ?? 0)" }
+            console.print("priorities: \(priorities.sorted().joined(separator: " "))")
+        }
         if let change = cluster.change {
             console.print("change \(change.number): waits for \(Tool.sanitized(change.waitsFor))")
         }
         return .success
     }
 
-    /// Removes a member by id, or by name if the name is unique.
-    private func removeMember(_ idOrName: String) async throws(ConcordError) -> ExitCode {
+    /// Changes the member with this id, or with this name if the name is unique.
+    private func changeMember(_ idOrName: String) async throws(ConcordError) -> ExitCode {
         let members = try await client.cluster().members
-        if members.contains(where: { $0.id == idOrName }) {
-            return try await reportChange(try await client.changeMembers(removing: [idOrName]), .removing(idOrName))
-        }
-        let named = members.filter { $0.name == idOrName }
+        let named = members.first { $0.id == idOrName }.map { [$0] } ?? members.filter { $0.name == idOrName }
         guard let one = named.first else {
             let known = members.map { "\($0.name) (\($0.id))" }.joined(separator: ", ")
             return fail("there is no member '\(idOrName)'; the members are \(known)")
@@ -132,7 +138,20 @@ extension Tool {
                 "\(named.count) members are named '\(idOrName)'; specify one by id: "
                     + named.map(\.id).joined(separator: ", "))
         }
-        return try await reportChange(try await client.changeMembers(removing: [one.id]), .removing(one.id))
+        switch parsed.command.last {
+        case "promote":
+            return try await reportChange(
+                try await client.assignMembers(voters: [one.id]), .assigning(one.id, isObserver: false))
+        case "demote":
+            return try await reportChange(
+                try await client.assignMembers(observers: [one.id]), .assigning(one.id, isObserver: true))
+        case "priority":
+            let number = try await client.assignMembers(priorities: [one.id: parsed[ToolDeclaration.priority]])
+            console.print(
+                isJSON ? ToolJSON.text(of: ChangeOutput(change: number, done: true)) : "change \(number) is done")
+            return .success
+        default: return try await reportChange(try await client.changeMembers(removing: [one.id]), .removing(one.id))
+        }
     }
 
     /// Prints the change's number. With `--wait`, first waits for the change to finish and then checks the membership,
@@ -167,6 +186,10 @@ extension Tool {
     }
 }
 
+extension ClusterStatus.Member {
+    var shownRole: String { isObserver ? "observer" : role }
+}
+
 extension MemberOutput {
     init(_ status: ClusterStatus, _ conditions: [MemberStanding]) {
         self.init(
@@ -174,7 +197,8 @@ extension MemberOutput {
             members: conditions.map { condition in
                 let one = condition.member
                 return Member(
-                    id: one.id, name: one.name, role: one.role, leader: one.isLeader, peer: one.peerAddress,
+                    id: one.id, name: one.name, role: one.role, observer: one.isObserver ? true : nil,
+                    priority: one.priority, leader: one.isLeader, peer: one.peerAddress,
                     url: one.clientURL, lag: one.lag, build: one.build, featureLevel: one.featureLevel,
                     state: condition.state, silentMilliseconds: one.silentMilliseconds)
             },

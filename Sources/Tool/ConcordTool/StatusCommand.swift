@@ -42,7 +42,7 @@ extension Tool {
     private func row(of condition: MemberStanding) -> StatusOutput.Member {
         let member = condition.member
         var row = StatusOutput.Member(
-            id: member.id, name: member.name, url: member.clientURL, role: member.role, leader: member.isLeader,
+            id: member.id, name: member.name, url: member.clientURL, role: member.shownRole, leader: member.isLeader,
             ready: false, lag: member.lag, build: member.build, featureLevel: member.featureLevel)
         row.silentMilliseconds = member.silentMilliseconds
         row.isSilent = condition.isSilent

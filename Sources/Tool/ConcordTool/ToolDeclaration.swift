@@ -63,8 +63,10 @@ package enum ToolDeclaration {
     static let memberID = Argument("ID", .text.named("ID"), help: "The new member's id, as shown in its log.")
     static let memberName = Argument("NAME", .text.named("NAME"), help: "The new member's name.")
     static let peer = Argument("PEER", .hostPort(), help: "The new member's peer address, as HOST:PORT.")
-    static let memberToRemove = Argument(
+    static let memberToChange = Argument(
         "MEMBER", .text.named("MEMBER"), help: "The member's id, or its name if unique.")
+    static let priority = Argument(
+        "PRIORITY", .integer(in: 0...100), help: "From 0, to lead only if nobody else can, to 100. The default is 50.")
     static let wait = Switch(
         "wait", short: "w",
         help: "Wait for the change to finish, showing its progress. Fail if another client cancels it.")
@@ -187,11 +189,24 @@ package enum ToolDeclaration {
                 ]),
             CommandDeclaration(
                 "remove", summary: "Removes a member. Its id can never be reused.",
-                arguments: [memberToRemove], flags: [wait],
+                arguments: [memberToChange], flags: [wait],
                 examples: [
                     .init("member remove c", "Remove member c"),
                     .init("member remove c -w", "Remove it and wait for completion"),
                 ]),
+            CommandDeclaration(
+                "promote", summary: "Makes an observer a voter, once it has caught up.",
+                arguments: [memberToChange], flags: [wait],
+                examples: [.init("member promote d --wait", "Give d a vote")]),
+            CommandDeclaration(
+                "demote", summary: "Makes a voter an observer, which serves clients but does not vote.",
+                arguments: [memberToChange], flags: [wait],
+                examples: [.init("member demote d --wait", "Take d's vote")]),
+            CommandDeclaration(
+                "priority",
+                summary: "Sets a member's priority. The leader hands over to a healthy voter with a higher one.",
+                arguments: [memberToChange, priority],
+                examples: [.init("member priority c 0", "Let c lead only if nobody else can")]),
             CommandDeclaration(
                 "cancel", summary: "Cancels the membership change in progress.", flags: [wait],
                 examples: [.init("member cancel", "Cancel while new members are still catching up")]),

@@ -55,8 +55,8 @@ extension Operation {
             _ = try Operation.readFlags(&reader, known: 0)
             self = .raiseFeatureLevel(try reader.readUInt16())
         case 18:
-            _ = try Operation.readFlags(&reader, known: 0)
-            self = .changeMembers(try ChangeMembersOperation(decoding: &reader))
+            let hasAssignments = try Operation.readFlags(&reader, known: 1) != 0
+            self = .changeMembers(try ChangeMembersOperation(decoding: &reader, hasAssignments: hasAssignments))
         case 19:
             _ = try Operation.readFlags(&reader, known: 0)
             self = .cancelMemberChange
@@ -130,7 +130,7 @@ extension Operation {
             writer.write(UInt16(0))
             writer.write(level)
         case .changeMembers(let change):
-            writer.write(UInt16(0))
+            writer.write(UInt16(change.assignments.isEmpty ? 0 : 1))
             change.encode(into: &writer)
         case .cancelMemberChange, .expireNodes: writer.write(UInt16(0))
         case .memberInfo(let info):

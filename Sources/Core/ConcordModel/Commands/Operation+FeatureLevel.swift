@@ -7,6 +7,7 @@ extension Operation {
         case .put(let put): put.owner == .unspecified ? 1 : 3
         case .createSequential(let create): create.owner == .unspecified ? 1 : 3
         case .changeSettings(let values): values.map(\.setting.featureLevel).max() ?? 1
+        case .changeMembers(let change) where !change.assignments.isEmpty: MemberAssignments.featureLevel
         case .increment, .delete, .raiseFeatureLevel, .changeMembers, .cancelMemberChange: 1
         case .memberInfo: 2
         case .lease(.grant(_, let process)) where !process.isEmpty: ModelLimits.holdersFeatureLevel

@@ -23,7 +23,7 @@ extension MemberAddition {
 }
 
 extension ChangeMembersOperation {
-    /// This encoding is used both in the log, after the operation's flags, and in state images.
+    /// This encoding is used both in the log and in state images, after flags that tell whether it has assignments.
     package func encode(into writer: inout ByteWriter) {
         precondition(
             max(add.count, remove.count) <= ModelLimits.membersMax,
@@ -32,9 +32,10 @@ extension ChangeMembersOperation {
         for addition in add { addition.encode(into: &writer) }
         writer.write(UInt32(remove.count))
         for id in remove { writer.write(id) }
+        if !assignments.isEmpty { assignments.encode(into: &writer) }
     }
 
-    package init(decoding reader: inout ByteReader) throws(ByteError) {
+    package init(decoding reader: inout ByteReader, hasAssignments: Bool) throws(ByteError) {
         self.init()
         for _ in 0..<(try reader.readCount(limit: ModelLimits.membersMax, bytesEach: MemberAddition.encodedBytesMin)) {
             add.append(try MemberAddition(decoding: &reader))
@@ -42,5 +43,6 @@ extension ChangeMembersOperation {
         for _ in 0..<(try reader.readCount(limit: ModelLimits.membersMax, bytesEach: 16)) {
             remove.append(try reader.readUInt128())
         }
+        if hasAssignments { assignments = try MemberAssignments(decoding: &reader) }
     }
 }

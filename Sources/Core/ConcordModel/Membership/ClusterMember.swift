@@ -9,6 +9,10 @@ package struct ClusterMember: Equatable, Sendable {
         case incoming = 3
         /// Votes in the old half of a joint configuration only.
         case outgoing = 4
+        /// Like a learner, but for good, and nothing waits for it. Requires feature level 6.
+        case observer = 5
+
+        package var votes: Bool { self != .learner && self != .observer }
     }
 
     /// 128 random bits, never used for another member.
@@ -19,6 +23,8 @@ package struct ClusterMember: Equatable, Sendable {
     package var role: Role
     /// `nil` until the member's self-reported information has been replicated.
     package var info: MemberInfo?
+    /// A leader hands over to a voter with a higher one.
+    package var priority = MemberAssignments.defaultPriority
 
     package init(id: UInt128, name: String, peerAddress: String, role: Role = .voter, info: MemberInfo? = nil) {
         self.id = id
@@ -48,10 +54,21 @@ package struct ChangeMembersOperation: Equatable, Sendable {
     package var add: [MemberAddition]
     /// The ids of the members to remove.
     package var remove: [UInt128]
+    package var assignments: MemberAssignments
 
-    package init(add: [MemberAddition] = [], remove: [UInt128] = []) {
+    package init(add: [MemberAddition] = [], remove: [UInt128] = [], assignments: MemberAssignments = .init()) {
         self.add = add
         self.remove = remove
+        self.assignments = assignments
+    }
+
+    package var isEmpty: Bool { add.isEmpty && remove.isEmpty && assignments.isEmpty }
+
+    /// Whether an address appears twice, or an id is given two fates.
+    package var hasDuplicates: Bool {
+        let lists = [add.map(\.id), assignments.voters + assignments.observers, assignments.priorities.map(\.member)]
+        return lists.contains { Set($0 + remove).count < $0.count + remove.count }
+            || Set(add.map(\.peerAddress)).count < add.count
     }
 }
 
@@ -61,13 +78,25 @@ package struct MemberChange: Equatable, Sendable {
     package var number: UInt64
     package var add: [MemberAddition]
     package var remove: [UInt128]
+    package var assignments: MemberAssignments
     /// Whether the change was cancelled, in which case the only remaining step is to remove its learners.
     package var isCancelled: Bool
 
-    package init(number: UInt64, add: [MemberAddition], remove: [UInt128], isCancelled: Bool = false) {
+    package init(
+        number: UInt64, add: [MemberAddition], remove: [UInt128], assignments: MemberAssignments = .init(),
+        isCancelled: Bool = false
+    ) {
         self.number = number
         self.add = add
         self.remove = remove
+        self.assignments = assignments
         self.isCancelled = isCancelled
+    }
+
+    package var operation: ChangeMembersOperation { .init(add: add, remove: remove, assignments: assignments) }
+
+    /// The members that the change gives a vote, once they have caught up.
+    package var newVoters: [UInt128] {
+        add.map(\.id).filter { !assignments.observers.contains($0) } + assignments.voters
     }
 }

@@ -18,7 +18,7 @@ extension Raft {
     @inline(__always) private var isHeldUpByItsDisk: Bool {
         guard let oldest = persistence.pending.first, now >= oldest.issuedAt + diskHangTimeout else { return false }
         return log.configuration.members.contains { member in
-            guard member.role != .learner, let position = leaderState.position(of: member.id) else { return false }
+            guard member.role.votes, let position = leaderState.position(of: member.id) else { return false }
             return leaderState.peers[position].match > persistence.durableIndex
         }
     }

@@ -19,7 +19,7 @@ extension Raft {
 
     /// Whether this member may campaign. A voter in the committed configuration or any later one qualifies, because a
     /// member whose removal is uncommitted may be the only one able to win (dissertation §4.2.2).
-    var canCampaign: Bool {
+    package var canCampaign: Bool {
         guard !isRetired, !isDiskHung, let least = minimumLogForVote, lastEntry >= least else { return false }
         let current = log.configurationHistory.lastIndex { $0.index <= commitIndex } ?? 0
         return log.configurationHistory[current...].contains { $0.configuration.isVoter(id) }
@@ -104,7 +104,7 @@ extension Raft {
         guard let votes = campaign.votes else { return }
         let holdsVoters = awaitsDisks && !isVoteSplit
         let request = Message.VoteRequest(lastIndex: log.lastIndex, lastTerm: log.lastTerm)
-        for seat in log.configuration.seats where seat.id != id && seat.role != .learner {
+        for seat in log.configuration.seats where seat.id != id && seat.role.votes {
             if !campaign.answered.contains(seat.id) || holdsVoters && votes.contains(seat.id) {
                 send(.voteRequest(request), to: seat.id)
             }
@@ -113,7 +113,7 @@ extension Raft {
 
     private mutating func askVoters(in requested: Term, _ body: (Message.VoteRequest) -> Message.Body) {
         let request = Message.VoteRequest(lastIndex: log.lastIndex, lastTerm: log.lastTerm)
-        for member in log.configuration.members where member.id != id && member.role != .learner {
+        for member in log.configuration.members where member.id != id && member.role.votes {
             post(Message(from: id, to: member.id, term: requested, body: body(request)), after: .zero)
         }
     }

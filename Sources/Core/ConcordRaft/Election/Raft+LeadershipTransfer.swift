@@ -12,7 +12,7 @@ package enum TransferResult: Equatable, Sendable {
     /// A transfer to a different member is in progress.
     case busy(MemberID)
     case unknownMember
-    /// The target is a learner or an outgoing voter.
+    /// The target is a learner, an observer or an outgoing voter.
     case notVoter
     /// No target was given, and there is no other voter.
     case noCandidate
@@ -88,7 +88,7 @@ extension Raft {
     private func isTransferCandidate(_ member: MemberID) -> Bool {
         switch log.configuration.member(member)?.role {
         case .voter, .incoming: true
-        case .learner, .outgoing, nil: false
+        case .learner, .observer, .outgoing, nil: false
         }
     }
 

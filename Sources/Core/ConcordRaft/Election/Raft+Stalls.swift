@@ -85,6 +85,12 @@ extension Raft {
     /// Whether this leader has stalled, and no quorum has answered a round that began afterwards.
     package var awaitsQuorumAfterStall: Bool { (quorumContact ?? 0) < leaderState.resumedAt }
 
+    /// The milliseconds that this process has recently lost in stalls, or 0 if they are too few to matter.
+    package var starvedMilliseconds: UInt64 {
+        let lost = stalls.lost(now: now, settings.timeouts)
+        return settings.timeouts.isStarved(lost: lost) ? lost : 0
+    }
+
     /// Reports the leader if this follower would do much better. The leader has just resumed, so it can react at once.
     @inline(never) mutating func leaderStalled() {
         let timeouts = settings.timeouts

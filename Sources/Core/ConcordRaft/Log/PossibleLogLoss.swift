@@ -113,7 +113,7 @@ extension Raft {
         let current = log.configurationHistory.lastIndex { $0.index <= commitIndex } ?? 0
         var voters: Set<MemberID> = []
         for mark in log.configurationHistory[current...] {
-            for member in mark.configuration.members where member.role != .learner { voters.insert(member.id) }
+            for member in mark.configuration.members where member.role.votes { voters.insert(member.id) }
         }
         return voters.sorted()
     }

@@ -11,6 +11,10 @@ package struct Configuration: Equatable, Sendable {
         case incoming = 3
         /// Votes in the old half of a joint configuration only.
         case outgoing = 4
+        /// Like a learner, but for good, and nothing waits for it. Requires feature level 6.
+        case observer = 5
+
+        package var votes: Bool { self != .learner && self != .observer }
     }
 
     package struct Member: Equatable, Sendable {
@@ -58,7 +62,7 @@ package struct Configuration: Equatable, Sendable {
 
     /// Whether `id` is a voter. In a joint configuration, either half counts.
     package func isVoter(_ id: MemberID) -> Bool {
-        seats.contains { $0.id == id && $0.role != .learner }
+        seats.contains { $0.id == id && $0.role.votes }
     }
 
     /// Whether the members that satisfy `agrees` are a majority of both the old and the new voters (dissertation §4.3).
@@ -66,13 +70,13 @@ package struct Configuration: Equatable, Sendable {
     package func hasQuorum(where agrees: (MemberID) -> Bool) -> Bool {
         var (old, oldAgreeing, new, newAgreeing) = (0, 0, 0, 0)
         for member in seats {
-            let agreed = member.role != .learner && agrees(member.id) ? 1 : 0
+            let agreed = member.role.votes && agrees(member.id) ? 1 : 0
             switch member.role {
             case .voter:
                 (old, oldAgreeing, new, newAgreeing) = (old + 1, oldAgreeing + agreed, new + 1, newAgreeing + agreed)
             case .incoming: (new, newAgreeing) = (new + 1, newAgreeing + agreed)
             case .outgoing: (old, oldAgreeing) = (old + 1, oldAgreeing + agreed)
-            case .learner: break
+            case .learner, .observer: break
             }
         }
         return oldAgreeing > old / 2 && newAgreeing > new / 2

@@ -96,9 +96,11 @@ extension LeaderState {
                 peers.first { $0.id == member.id }
                 ?? Progress(id: member.id, next: index, margin: firstMargin, now: now)
             if member.role == .learner, peer.catchUp == nil { peer.catchUp = CatchUp(target: index, now: now) }
+            peer.isObserver = member.role == .observer
             return peer
         }
         peers = staying + left
+        hasObservers = peers.contains(where: \.isObserver)
     }
 
     /// Stops tracking removed members that have learned of their removal or have timed out.
@@ -149,11 +151,21 @@ extension Raft {
         return propose(configuration.payload, kind: .configuration)
     }
 
-    /// Whether a learner has caught up and has responded within the election timeout.
+    /// Whether a learner or an observer has caught up and has responded within the election timeout.
     package func isCaughtUp(_ member: MemberID) -> Bool {
         guard role == .leader, let position = leaderState.position(of: member) else { return false }
         let peer = leaderState.peers[position]
+        guard !peer.isObserver else { return keepsUp(member) }
         return peer.catchUp?.isDone == true && isRecentlyActive(peer)
+    }
+
+    /// Whether a member responds, and lacks no entry that is older than a transfer may take.
+    package func keepsUp(_ member: MemberID) -> Bool {
+        guard let position = leaderState.position(of: member) else { return false }
+        let peer = leaderState.peers[position]
+        guard isRecentlyActive(peer), peer.match >= leaderState.firstIndex else { return false }
+        guard let missing = log.position(at: peer.match.next) else { return peer.match == log.lastIndex }
+        return clusterClock < missing.clock + replicationTimeout(of: position)
     }
 
     /// Whether a quorum of both halves of `configuration` has responded within the election timeout.

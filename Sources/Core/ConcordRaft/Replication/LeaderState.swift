@@ -8,6 +8,9 @@ struct LeaderState: Sendable {
     /// The current heartbeat round, numbered within the term. Every append and heartbeat carries it.
     private(set) var round: UInt64 = 0
     private(set) var heartbeatDueAt: UInt64 = 0
+    var hasObservers = false
+    /// Whether the current round goes to the observers too, which one in each heartbeat interval does.
+    private(set) var roundHasObservers = false
     private(set) var uncommittedBytes = 0
     var barriers = LeaderBarriers()
     var transfer: LeadershipTransfer?
@@ -47,6 +50,8 @@ struct LeaderState: Sendable {
     mutating func beginRound(now: UInt64, _ settings: RaftSettings) {
         round += 1
         roundClock.began(round, now: now, window: settings.timeouts.silenceMax)
+        roundHasObservers = now >= heartbeatDueAt
+        guard roundHasObservers || !hasObservers else { return }
         heartbeatDueAt = now + settings.heartbeatMilliseconds
     }
 

@@ -40,6 +40,8 @@ struct Progress: Sendable {
     private var inflightBytes = 0
     /// The catch-up progress, if the peer is a learner.
     var catchUp: CatchUp?
+    /// No quorum needs an observer, so it gets entries only once they are committed, and no rounds of read barriers.
+    var isObserver = false
     /// Set once the peer has been removed from the configuration.
     var pendingRemoval: PendingRemoval?
 

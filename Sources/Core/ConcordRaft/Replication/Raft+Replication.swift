@@ -66,6 +66,7 @@ extension Raft {
     /// Sends each follower its missing entries, up to the in-flight limit, in as few messages as possible.
     mutating func replicate(roundBegan: Bool) {
         for position in leaderState.peers.indices {
+            let roundBegan = roundBegan && (leaderState.roundHasObservers || !leaderState.peers[position].isObserver)
             if roundBegan { probeIfSilent(position) }
             if leaderState.peers[position].next < log.firstIndex {
                 let peer = leaderState.peers[position]
@@ -100,11 +101,13 @@ extension Raft {
 
     private mutating func sendPipelined(_ position: Int, roundBegan: Bool) {
         var sentSome = false
+        let last = leaderState.peers[position].isObserver ? commitIndex : log.lastIndex
         while leaderState.peers[position].hasInflightCapacity(messagesMax: settings.inflightMessagesMax),
-            leaderState.peers[position].next <= log.lastIndex, ensureCached(leaderState.peers[position].next)
+            leaderState.peers[position].next <= last, ensureCached(leaderState.peers[position].next)
         {
             let next = leaderState.peers[position].next
-            sendAppend(position, entries: log.batch(from: next, entriesMax: settings.appendEntriesMax))
+            let entriesMax = min(settings.appendEntriesMax, Int(last.rawValue - next.rawValue) + 1)
+            sendAppend(position, entries: log.batch(from: next, entriesMax: entriesMax))
             sentSome = true
         }
         if roundBegan, leaderState.peers[position].isFullyAcknowledged {

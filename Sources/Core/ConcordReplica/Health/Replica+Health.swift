@@ -89,7 +89,7 @@ extension Replica {
     }
 
     private mutating func askVoters() {
-        let others = raft?.configuration.members.filter { $0.role != .learner && $0.id != record.id }.map(\.id) ?? []
+        let others = raft?.configuration.members.filter { $0.role.votes && $0.id != record.id }.map(\.id) ?? []
         let heard = liveMembers.map(\.id).filter(others.contains)
         let batches = healthMonitor?.rounds.ask(others.isEmpty ? nil : heard, now: now) ?? []
         for (voter, requests) in zip(heard, batches) {

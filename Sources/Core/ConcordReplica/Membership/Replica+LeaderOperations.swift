@@ -97,7 +97,7 @@ extension Replica {
     /// Returns the highest feature level that all voters and learners support, if it exceeds the current level.
     private func dueFeatureLevel(_ configuration: Configuration) -> UInt16? {
         var level = start.advertisedFeatureLevel
-        for member in configuration.members {
+        for member in configuration.members where waitsFor(member.id) {
             guard let info = info(of: member.id) else { return nil }
             level = min(level, info.featureLevel)
         }

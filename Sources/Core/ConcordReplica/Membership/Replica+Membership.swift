@@ -15,6 +15,7 @@ extension Configuration.Member {
             case .learner: .learner
             case .incoming: .incoming
             case .outgoing: .outgoing
+            case .observer: .observer
             }
         return ClusterMember(id: id.rawValue, name: name, peerAddress: peerAddress, role: role)
     }
@@ -27,34 +28,35 @@ extension MemberChange {
         after present: Configuration, isCaughtUp: (MemberID) -> Bool
     ) -> Configuration? {
         if present.isJoint { return finished(present) }
-        let added = Set(add.map { MemberID($0.id) })
         if isCancelled {
             return Configuration(members: present.members.filter { $0.role != .learner }, changeNumber: number)
         }
-        let missing = add.filter { present.member(MemberID($0.id)) == nil }
-        if !missing.isEmpty {
-            let learners = missing.map {
-                Configuration.Member(
-                    id: MemberID($0.id), name: $0.name, peerAddress: $0.peerAddress, role: .learner)
-            }
-            return Configuration(members: present.members + learners, changeNumber: number)
+        let missing = add.filter { present.member(MemberID($0.id)) == nil }.map {
+            Configuration.Member(
+                id: MemberID($0.id), name: $0.name, peerAddress: $0.peerAddress,
+                role: assignments.observers.contains($0.id) ? .observer : .learner)
         }
+        let learners = missing.filter { $0.role == .learner }
+        if !learners.isEmpty { return Configuration(members: present.members + learners, changeNumber: number) }
+        let added = Set(newVoters.map { MemberID($0) }.filter { !present.isVoter($0) })
         guard added.allSatisfy(isCaughtUp) else { return nil }
-        let removed = Set(remove.map { MemberID($0) })
-        let members = present.members.map { member in
+        // Observers come and go only in this step, after which the change cannot be cancelled.
+        let removed = Set((remove + assignments.observers).map { MemberID($0) }.filter(present.isVoter))
+        let members = present.members.filter { $0.role.votes || !remove.contains($0.id.rawValue) }.map { member in
             var member = member
             if added.contains(member.id) { member.role = .incoming }
             if removed.contains(member.id) { member.role = .outgoing }
             return member
         }
-        return Configuration(members: members, changeNumber: number)
+        return Configuration(members: members + missing, changeNumber: number)
     }
 
     /// Returns the final configuration (C_new) for a joint configuration.
     private func finished(_ joint: Configuration) -> Configuration {
-        let members = joint.members.filter { $0.role != .outgoing }.map { member in
+        let members = joint.members.filter { !remove.contains($0.id.rawValue) }.map { member in
             var member = member
             if member.role == .incoming { member.role = .voter }
+            if member.role == .outgoing { member.role = .observer }
             return member
         }
         return Configuration(members: members, changeNumber: number)
@@ -67,6 +69,7 @@ extension Replica {
         guard effects.halt == nil, raftStatus.role == .leader, mayShareState, let next = dueConfiguration else {
             return
         }
+        if !next.isVoter(record.id), handOverBeforeLeaving() { return }
         _ = raft?.propose(next)
     }
 
@@ -113,7 +116,12 @@ extension Replica {
         state.members.members.contains { $0.id == record.id.rawValue && $0.role == .voter }
     }
 
-    package var votersCount: Int { state.members.members.count { $0.role != .learner } }
+    /// Whether this member has the role for which it has joined.
+    package var hasJoined: Bool {
+        state.members.members.contains { $0.id == record.id.rawValue && ($0.role == .voter || $0.role == .observer) }
+    }
+
+    package var votersCount: Int { state.members.members.count { $0.role.votes } }
 
     package func name(of member: MemberID) -> String? {
         state.members.members.first { $0.id == member.rawValue }?.name
@@ -133,7 +141,7 @@ extension Replica {
         guard let raft, raftStatus.leader == nil, peers.takeMembershipRequest(now: now) else { return }
         // A voter's vote requests already trigger removal notices from other voters, so it skips them here.
         let mayCampaign = raft.configuration.isVoter(record.id)
-        let members = peers.members.filter { !mayCampaign || $0.role == .learner }.map(\.id)
+        let members = peers.members.filter { !mayCampaign || !$0.role.votes }.map(\.id)
         for member in Set(members).union(peers.nonMemberIDs).sorted() where member != record.id {
             send(.membershipRequest, to: member)
         }

@@ -9,11 +9,11 @@ extension ClusterView {
             return "majorities of both the old and the new members to commit it"
         }
         if change.isCancelled { return "the added learners to be removed" }
-        let late = change.add.filter { addition in
-            guard let member = members.first(where: { $0.id.rawValue == addition.id }) else { return true }
-            return member.lag != 0
+        let late = change.newVoters.compactMap { id in
+            let member = members.first { $0.id.rawValue == id }
+            return member?.lag == 0 ? nil : change.add.first { $0.id == id }?.name ?? member?.name
         }
-        if !late.isEmpty { return "\(late.map(\.name).joined(separator: ", ")) to catch up" }
+        if !late.isEmpty { return "\(late.joined(separator: ", ")) to catch up" }
         return "a majority of the resulting members to be reachable and not diverged"
     }
 }

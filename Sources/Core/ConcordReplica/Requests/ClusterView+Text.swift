@@ -41,12 +41,13 @@ extension ClusterView.Member {
     /// The member id as 32 hex digits.
     package var idText: String { id.description }
     package var matchNumber: UInt64? { matchIndex?.rawValue }
+    package var isObserver: Bool { role == .observer }
 
-    /// The role's name in the HTTP API.
+    /// The role's name in the HTTP API. Released programs count every member that is no learner as a voter.
     package var roleName: String {
         switch role {
         case .voter: "voter"
-        case .learner: "learner"
+        case .learner, .observer: "learner"
         case .incoming: "incoming"
         case .outgoing: "outgoing"
         }

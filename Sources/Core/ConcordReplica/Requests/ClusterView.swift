@@ -14,6 +14,7 @@ package struct ClusterView: Equatable, Sendable {
         /// The highest feature level the member advertises.
         package var featureLevel: UInt16?
         package var role: Configuration.Role
+        package var priority: UInt8
         /// The member's match index; `nil` if the leader did not report it.
         package var matchIndex: LogIndex?
         /// The number of entries by which the member trails the leader.
@@ -23,7 +24,8 @@ package struct ClusterView: Equatable, Sendable {
 
         package init(
             id: MemberID, name: String, peerAddress: String, clientURL: String?, build: String?,
-            featureLevel: UInt16? = nil, role: Configuration.Role, matchIndex: LogIndex?, lag: UInt64?,
+            featureLevel: UInt16? = nil, role: Configuration.Role, priority: UInt8 = MemberAssignments.defaultPriority,
+            matchIndex: LogIndex?, lag: UInt64?,
             silentMilliseconds: UInt64?
         ) {
             self.id = id
@@ -33,6 +35,7 @@ package struct ClusterView: Equatable, Sendable {
             self.build = build
             self.featureLevel = featureLevel
             self.role = role
+            self.priority = priority
             self.matchIndex = matchIndex
             self.lag = lag
             self.silentMilliseconds = silentMilliseconds

@@ -27,7 +27,7 @@ extension Replica {
         guard lacksFeatureLevel(body), now + ReplicaLimits.featureLevelAnswerMilliseconds < deadline, let raft else {
             return false
         }
-        return raft.configuration.members.allSatisfy { member in
+        return raft.configuration.members.filter { waitsFor($0.id) }.allSatisfy { member in
             // A member that has not been met may hold the level back for long, which must not delay what can be served.
             info(of: member.id).map { $0.featureLevel > state.featureLevel } ?? !canServeEssence(of: body)
         }

@@ -28,13 +28,18 @@ extension Replica {
     }
 
     mutating func receiveTransferRequest(id: UInt64, target: String?, from sender: MemberID) {
-        if id == TakeoverBackoff.requestID { takeovers.wasAskedInTurn(now: now) }
+        var target = target
+        if id == TakeoverBackoff.requestID {
+            takeovers.wasAskedInTurn(now: now)
+            // The first follower to notice that this leader limps need not be the best.
+            target = fitSuccessor?.description ?? target
+        }
         send(.transferResponse(id: id, beginTransfer(to: target, for: sender, id: id)), to: sender)
     }
 
     private mutating func beginTransfer(to target: String?, for asker: MemberID, id: UInt64) -> TransferAnswer {
         guard raft?.raftStatus.role == .leader else { return .refused(.notLeader) }
-        var member: MemberID?
+        var member = successor
         do throws(TransferRefusal) {
             if let target { member = try resolve(target) }
         } catch {
@@ -125,6 +130,7 @@ extension Replica {
     /// Reports a failed transfer to all its requesters. The writes it blocked are then proposed by this leader.
     mutating func transferAbandoned(_ transfer: AbandonedTransfer) {
         effects.notices.append(.transferAbandoned(transfer))
+        succession.transferFailed(now: now)
         for waiter in transfers.takeWaiters() {
             if waiter.member == record.id {
                 handleTransferAnswer(waiter.id, .refused(.abandoned), from: record.id)
@@ -139,7 +145,8 @@ extension Replica {
     /// Transfers leadership to the best candidate before shutdown, or resigns if a transfer cannot start.
     mutating func stepDown() {
         guard raft?.raftStatus.role == .leader else { return }
-        switch raft?.transferLeadership(to: nil) {
+        let member = successor
+        switch raft?.transferLeadership(to: member) {
         case .underWay: transfers.beginSteppingDown()
         case .alreadyLeads, .notLeader, .busy, .unknownMember, .notVoter, .noCandidate, .unresponsive, nil:
             raft?.resign()

@@ -105,6 +105,7 @@ extension Replica {
             return ClusterView.Member(
                 id: member.id, name: member.name, peerAddress: address(of: member), clientURL: info?.clientURL,
                 build: info?.build, featureLevel: info?.featureLevel, role: member.role,
+                priority: priority(of: member.id),
                 matchIndex: position?.matchIndex, lag: position?.lag, silentMilliseconds: position?.silentMilliseconds)
         }
         return ClusterView(

@@ -65,7 +65,7 @@ extension Replica {
     @inline(never) mutating func withholdsVote(_ message: Message) -> Bool {
         switch message.body {
         case .preVoteRequest, .voteRequest:
-            let others = peers.members.map(\.id).filter { $0 != record.id }
+            let others = peers.members.map(\.id).filter { $0 != record.id && waitsFor($0) }
             return runs.awaitsWitness(among: others, now: now, timeout: start.raft.electionTimeoutMilliseconds)
         default: return false
         }

@@ -123,10 +123,10 @@ extension Replica {
     }
 
     private func neededLogIndex(_ raft: Raft) -> LogIndex? {
-        let catchingUp = snapshotTransfers.catchingUp
-        guard !catchingUp.isEmpty else { return snapshotTransfers.firstIndex }
+        let catchingUp = snapshotTransfers.catchingUp.filter(waitsFor)
+        let sent = snapshotTransfers.all.filter { waitsFor($0.member) }.map(\.identity.index)
         let matches = raft.progress(now: now).filter { catchingUp.contains($0.id) }.map(\.matchIndex)
-        return (matches + (snapshotTransfers.firstIndex.map { [$0] } ?? [])).min()
+        return (matches + sent).min()
     }
 
     // MARK: Sending
@@ -197,6 +197,7 @@ extension Replica {
         if incoming?.identity != chunk.identity {
             incoming = IncomingSnapshot(identity: chunk.identity, sender: sender)
             effects.snapshotJobs.append(.discardReceived)
+            if let own = vitals[record.id] { haltIfObserverIsTooSmall(own.vitals) }
         }
         incoming?.follow(sender)
         let isFull = incoming?.isQueueFull(for: chunk, windowBytes: start.snapshots.windowBytes) == true

@@ -41,9 +41,6 @@ struct SnapshotTransfers: Sendable {
 
     var identities: Set<SnapshotIdentity> { Set(all.map(\.identity)) }
 
-    /// The lowest snapshot index being sent. Receivers need the log after it to catch up.
-    var firstIndex: LogIndex? { all.map(\.identity.index).min() }
-
     var nextDeadline: UInt64 { all.map(\.askAgainAt).min() ?? .max }
 
     /// Makes `members` the set of active receivers. Each continues its active or suspended transfer if it has one, and

@@ -64,7 +64,7 @@ struct HashComparison: Sendable {
                 hasDissent = true
                 let others = configuration.members.filter { member in
                     let hash = member.id == id ? nil : reports[member.id]?.hash(at: point.index)
-                    return member.role != .learner && hash != nil && hash != point.hash
+                    return member.role.votes && hash != nil && hash != point.hash
                 }
                 var current = disagreement ?? Disagreement(index: point.index, since: now)
                 current.others = others.map(\.id)

@@ -148,7 +148,7 @@ extension Replica {
     mutating func markStateDiverged(because cause: DivergenceCause) {
         guard !isStateDiverged, effects.halt == nil, let raft else { return }
         release(scrubs.takePass())
-        let others = raft.configuration.members.filter { $0.id != record.id && $0.role != .learner }
+        let others = raft.configuration.members.filter { $0.id != record.id && $0.role.votes }
         guard !others.isEmpty else {
             // No other voter can supply a snapshot. Halt, so that a restart rebuilds the state from checksummed files.
             effects.halt = .corruptState

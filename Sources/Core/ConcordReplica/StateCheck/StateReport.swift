@@ -101,7 +101,7 @@ package enum HashQuorumResult: Equatable, Sendable {
     package init(of id: MemberID, own: UInt128, in configuration: Configuration, other: (MemberID) -> UInt128?) {
         func hash(_ member: MemberID) -> UInt128? { member == id ? own : other(member) }
         var reported: [UInt128] = []
-        for member in configuration.members where member.role != .learner {
+        for member in configuration.members where member.role.votes {
             if let hash = hash(member.id), !reported.contains(hash) { reported.append(hash) }
         }
         if let right = reported.first(where: { right in configuration.hasQuorum { hash($0) == right } }) {

@@ -5,8 +5,8 @@ import ConcordStorage
 // Holds writes back while the links that they need are full.
 
 extension Replica {
-    /// The followers to which the log is waiting to be sent.
-    private var laggards: [MemberID] { pacer.backlogs.filter { $0.lane == .log }.map(\.peer) }
+    /// The followers to which the log is waiting to be sent. An observer sets no pace, and its entries are committed.
+    private var laggards: [MemberID] { pacer.backlogs.filter { $0.lane == .log && waitsFor($0.peer) }.map(\.peer) }
 
     private func hasBacklogToLeader(in lane: PeerLane) -> Bool {
         pacer.backlogs.contains { $0.lane == lane && $0.peer == raftStatus.leader }

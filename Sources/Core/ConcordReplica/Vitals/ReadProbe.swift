@@ -71,5 +71,6 @@ extension Replica {
     @inline(__always) mutating func followReadProbe() {
         guard readProbe.awaitsIndex else { return }
         readProbe.follow(reached: entryJob == nil ? appliedIndex : raftPosition.commitIndex, now: now)
+        if !readProbe.awaitsIndex { renewCandidacy() }
     }
 }

@@ -76,7 +76,7 @@ extension Replica {
 
     /// Counts the loss of the present leader, unless somebody meant it.
     mutating func noteLeaderChange(to status: RaftStatus) {
-        guard raftStatus.leader != nil, raftStatus.leader != status.leader, let loss = leaderLoss,
+        guard raftStatus.leader != nil, raftStatus.leader != status.leader, let loss = leaderLoss, !isObserver,
             [.leaderSilent, .leaderStopped, .quorumSilent, .diskHangs].contains(loss)
         else { return }
         healthReports.note(.init(term: raftStatus.term, ageMilliseconds: 0), now: now)

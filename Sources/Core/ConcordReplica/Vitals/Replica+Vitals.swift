@@ -11,6 +11,7 @@ package struct MemberCondition: Sendable {
     package var name: String
     package var isOwn: Bool
     package var isVoter: Bool
+    package var isObserver: Bool
     package var peerAddress: String
     package var clientURL: String?
     package var build: String?
@@ -37,6 +38,9 @@ extension Replica {
             send(.vitals(own), to: member.id)
         }
         proposals.reconsider()
+        haltIfObserverIsTooSmall(own)
+        sendCandidacy()
+        followPriorities()
     }
 
     mutating func receive(_ reported: Vitals, from sender: MemberID) {
@@ -60,7 +64,8 @@ extension Replica {
             let isBehind = position.map { $0.matchIndex < appliedIndex } ?? false
             let stuck = report.map { (isBehind ? now : $0.heardAt) - ($0.stuckSince ?? $0.heardAt) } ?? 0
             return MemberCondition(
-                name: member.name, isOwn: member.id == record.id, isVoter: member.role != .learner,
+                name: member.name, isOwn: member.id == record.id, isVoter: member.role.votes,
+                isObserver: member.role == .observer,
                 peerAddress: info?.peerAddress ?? member.peerAddress, clientURL: info?.clientURL, build: info?.build,
                 featureLevel: info?.featureLevel, vitals: vitals.current(of: member.id, now: now),
                 health: health(of: member.id),
@@ -75,7 +80,7 @@ extension Replica {
     /// part of the history, and an idle cluster has no other commands.
     func dueRoom(_ configuration: Configuration) -> Room? {
         guard state.featureLevel >= CapacityLimits.featureLevel, vitals[record.id] != nil else { return nil }
-        let (logged, voters) = (state.room, configuration.members.filter { $0.role != .learner })
+        let (logged, voters) = (state.room, configuration.members.filter { $0.role.votes })
         let known = voters.compactMap { vitals.current(of: $0.id, now: now) }
         // A voter that is away may be the smallest, and must be able to come back.
         let memory = min(known.map(\.memoryRoom).min() ?? .max, known.count < voters.count ? logged.memoryBytes : .max)

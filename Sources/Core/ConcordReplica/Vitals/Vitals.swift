@@ -41,6 +41,10 @@ package struct Vitals: Equatable, Sendable {
         flags.contains(.hasMemoryLimit) ? Vitals.room(inMemory: memoryBytes) : CapacityLimits.bytesMax
     }
 
+    /// The data beyond which an observer stops. The logged room may exceed the voters' by an eighth, and their reserve for
+    /// locks comes on top, so the margin lets an observer of their size follow them.
+    package var observerRoom: UInt64 { max(memoryRoom, CapacityLimits.roomBytesMin) / 4 * 5 }
+
     /// A quarter of the memory is for requests and responses, and 32 MiB for the program and the log. The rest holds the
     /// room two and a half times: a snapshot or a backup pins old versions, and a received state is built beside the old.
     package static func room(inMemory bytes: UInt64) -> UInt64 { (max(bytes / 4 * 3, 32 << 20) - 32 << 20) / 5 * 2 }

@@ -146,6 +146,9 @@ package struct StateImageReader: Sendable {
         guard globals.settings.allSatisfy({ $0.setting.featureLevel <= globals.featureLevel }) else {
             throw .inconsistent("a setting that needs a higher feature level")
         }
+        guard globals.membership.featureLevel <= globals.featureLevel else {
+            throw .inconsistent("observers or priorities below their feature level")
+        }
         guard globals.floor <= globals.revision + 1, globals.counts[2] <= StateLimits.eventsMax else {
             throw .inconsistent("a history that starts in the future or has too many events")
         }

@@ -30,7 +30,7 @@ struct LogLoss {
     ) throws(StorageError) {
         let entry = found.entries.last { $0.kind == .configuration }
         let configuration = entry.flatMap { Configuration(payload: $0.payload) } ?? base
-        let voters = configuration?.members.filter { $0.role != .learner }.map(\.id) ?? []
+        let voters = configuration?.members.filter { $0.role.votes }.map(\.id) ?? []
         let isAlone = voters == [id]
         if let damage, isAlone || voters.isEmpty { throw damage.startError }
         // A member without a configuration was never the sole voter: all of its entries came from peers.

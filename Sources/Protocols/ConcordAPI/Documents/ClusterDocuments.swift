@@ -5,6 +5,10 @@ package struct ClusterDocument: Codable, Equatable, Sendable {
         package var name: String
         /// `voter`, `learner`, `incoming` or `outgoing`.
         package var role: String
+        /// True for a learner that stays one; otherwise absent.
+        package var observer: Bool?
+        /// Absent below feature level 6.
+        package var priority: Int?
         package var isLeader: Bool
         package var peerAddress: String
         /// Absent until the member has reported it.
@@ -38,7 +42,7 @@ package struct ClusterDocument: Codable, Equatable, Sendable {
         }
 
         private enum CodingKeys: String, CodingKey {
-            case id, name, role, build, lag
+            case id, name, role, build, lag, observer, priority
             case isLeader = "leader"
             case peerAddress = "peer_address"
             case clientURL = "client_url"

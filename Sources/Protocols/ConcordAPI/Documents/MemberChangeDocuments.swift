@@ -43,8 +43,13 @@ package struct MemberChangeRequest: RequestDocument, Equatable, Sendable {
     package var add: [NewMemberDocument]?
     /// The ids of the members to remove, 32 hexadecimal digits each.
     package var remove: [String]?
+    /// The ids of the members, present or added, that get these roles.
+    package var voters: [String]?
+    package var observers: [String]?
+    /// By id.
+    package var priorities: [String: Int]?
 
-    package static var members: [String] { ["add", "remove"] }
+    package static var members: [String] { ["add", "remove", "voters", "observers", "priorities"] }
 
     package init(add: [NewMemberDocument]? = nil, remove: [String]? = nil) {
         self.add = add
@@ -75,6 +80,9 @@ extension ClusterDocument {
         package var number: UInt64
         package var add: [NewMemberDocument]
         package var remove: [String]
+        /// Absent if empty.
+        package var voters: [String]?
+        package var observers: [String]?
         package var isCancelled: Bool
         /// A human-readable description of what the change is waiting for.
         package var waitsFor: String
@@ -90,7 +98,7 @@ extension ClusterDocument {
         }
 
         private enum CodingKeys: String, CodingKey {
-            case number, add, remove
+            case number, add, remove, voters, observers
             case isCancelled = "cancelled"
             case waitsFor = "waits_for"
         }

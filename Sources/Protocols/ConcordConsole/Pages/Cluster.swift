@@ -43,7 +43,11 @@ let clusterJS: StaticString = #"""
 
     const memberRow = (member, status) => [
       [memberLink(member), member.id === status.member && muted(' (this member)')],
-      member.leader ? badge('leader', 'accent') : member.role === 'voter' ? 'follower' : member.role,
+      [
+        member.leader ? badge('leader', 'accent')
+          : member.observer ? 'observer' : member.role === 'voter' ? 'follower' : member.role,
+        (member.priority ?? 50) !== 50 && muted(` (priority ${member.priority})`),
+      ],
       badge(...health(member)), member.match_index && member.lag != null ? count(member.lag) : '–',
       h('code', text(member.client_url ?? '–')), h('code', text(member.peer_address)), text(member.build ?? '–'),
       !member.leader && member.role === 'voter' && isHealthy(member)

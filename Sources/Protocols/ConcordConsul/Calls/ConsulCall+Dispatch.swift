@@ -41,7 +41,7 @@ extension ConsulCall {
         case .leader:
             // Probes take a leader's address to mean that this member can serve.
             describe { [self] in GoJSON(gateway.member.status.readsFail ? "" : leader(in: $0)?.address ?? "") }
-        case .peers: describe { .array($0.members.members.filter { $0.role != .learner }.map { GoJSON($0.address) }) }
+        case .peers: describe { .array($0.members.members.filter { $0.role.votes }.map { GoJSON($0.address) }) }
         }
     }
 

@@ -50,8 +50,12 @@ package final class AuditRecord: Sendable {
                 "quota \(TokenText.redacted(quota.prefix.text)) " + quota.limits.map { "\($0)" }.joined(separator: " ")
             ]
         case .changeMembers(let change):
-            return change.add.map { "add \(HexadecimalText.text($0.id)) \($0.peerAddress)" }
-                + change.remove.map { "remove \(HexadecimalText.text($0))" }
+            var details = change.add.map { "add \(HexadecimalText.text($0.id)) \($0.peerAddress)" }
+            details += change.remove.map { "remove \(HexadecimalText.text($0))" }
+            details += change.assignments.voters.map { "voter \(HexadecimalText.text($0))" }
+            details += change.assignments.observers.map { "observer \(HexadecimalText.text($0))" }
+            return details
+                + change.assignments.priorities.map { "priority \(HexadecimalText.text($0.member)) \($0.value)" }
         case .transaction(let transaction):
             return (transaction.success + transaction.failure).enumerated().compactMap { position, step in
                 guard result.steps?.contains(position) ?? true, case .write(let write, _) = step else { return nil }

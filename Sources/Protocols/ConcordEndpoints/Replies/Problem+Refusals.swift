@@ -213,7 +213,8 @@ extension Problem {
         case .memberKnown:
             self.init(.conflict, MemberChangeRequest.memberExistsDetail)
         case .memberNotFound:
-            self.init(.notFound, "an id to remove does not belong to any member; GET /v1/cluster lists the members")
+            self.init(
+                .notFound, "an id to remove or change does not belong to any member; GET /v1/cluster lists the members")
         case .noVoterLeft:
             self.init(.conflict, "the change would leave no member that votes; add one in the same change")
         case .noMemberChange: self.init(.conflict, "no change of membership is under way")

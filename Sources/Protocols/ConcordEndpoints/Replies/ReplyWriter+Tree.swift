@@ -237,11 +237,14 @@ extension SettingsDocument {
 extension ClusterDocument {
     init(_ view: ClusterView) {
         let members = view.members.map { member in
-            Member(
+            var document = Member(
                 id: member.idText, name: member.name, role: member.roleName,
                 isLeader: member.idText == view.leaderText, peerAddress: member.peerAddress,
                 clientURL: member.clientURL, build: member.build, featureLevel: member.featureLevel,
                 matchIndex: member.matchNumber, lag: member.lag, silentMilliseconds: member.silentMilliseconds)
+            if member.isObserver { document.observer = true }
+            if view.featureLevel >= MemberAssignments.featureLevel { document.priority = Int(member.priority) }
+            return document
         }
         self.init(
             clusterID: view.clusterText, leader: view.leaderText, members: members, change: Change(view),

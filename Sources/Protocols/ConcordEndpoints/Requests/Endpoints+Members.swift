@@ -11,19 +11,19 @@ extension Endpoints {
         try EndpointLimits.check(documentOf: request)
         let document = try JSONDocument.decodeRequest(MemberChangeRequest.self, from: request.body)
         let (add, remove) = (document.add ?? [], document.remove ?? [])
-        guard !add.isEmpty || !remove.isEmpty else {
+        let assignments = try assignments(in: document)
+        guard !add.isEmpty || !remove.isEmpty || !assignments.isEmpty else {
             throw Problem(
                 .invalidRequest,
                 "the change is empty; send {\"add\":[{\"id\",\"name\",\"peer\"}],\"remove\":[\"id\"]}, or one list")
         }
-        guard max(add.count, remove.count) <= ModelLimits.membersMax else {
+        guard max(add.count, remove.count, Set(assignments.members).count) <= ModelLimits.membersMax else {
             throw Problem(.invalidRequest, "a cluster has at most \(ModelLimits.membersMax) members")
         }
-        var operation = ChangeMembersOperation()
+        var operation = ChangeMembersOperation(assignments: assignments)
         for addition in add { operation.add.append(try member(addition)) }
         for id in remove { operation.remove.append(try memberID(id, "remove")) }
-        let ids = operation.add.map(\.id) + operation.remove
-        guard Set(ids).count == ids.count, Set(add.map(\.peer)).count == add.count else {
+        guard !operation.hasDuplicates else {
             throw Problem(.invalidRequest, "the change names an id or a peer address twice")
         }
         return try write(.changeMembers(operation), .memberChange, .root, request, parameters)
@@ -33,6 +33,21 @@ extension Endpoints {
         _ request: HTTPRequest, _ parameters: QueryParameters
     ) throws(Problem) -> EndpointDecision {
         return try write(.cancelMemberChange, .memberChange, .root, request, parameters)
+    }
+
+    private func assignments(in document: MemberChangeRequest) throws(Problem) -> MemberAssignments {
+        var assignments = MemberAssignments()
+        for id in document.voters ?? [] { assignments.voters.append(try memberID(id, "voters")) }
+        for id in document.observers ?? [] { assignments.observers.append(try memberID(id, "observers")) }
+        // A retry must be the same operation, so the order cannot be a dictionary's.
+        for (id, number) in (document.priorities ?? [:]).sorted(by: <) {
+            guard let priority = UInt8(exactly: number), priority <= MemberAssignments.priorityMax else {
+                throw Problem(
+                    .invalidRequest, "a priority is from 0 to \(MemberAssignments.priorityMax), and not \(number)")
+            }
+            assignments.priorities.append(.init(of: try memberID(id, "priorities"), priority))
+        }
+        return assignments
     }
 
     private func member(_ document: NewMemberDocument) throws(Problem) -> MemberAddition {
@@ -104,5 +119,8 @@ extension ClusterDocument.Change {
             },
             remove: change.remove.map { HexadecimalText.text($0) }, isCancelled: change.isCancelled,
             waitsFor: view.changeWaitsFor)
+        func texts(_ ids: [UInt128]) -> [String]? { ids.isEmpty ? nil : ids.map { HexadecimalText.text($0) } }
+        voters = texts(change.assignments.voters)
+        observers = texts(change.assignments.observers)
     }
 }

@@ -61,7 +61,7 @@ extension EtcdCall {
                 $0.add(2, text: member.name)
                 $0.add(3, text: "http://" + (member.info?.peerAddress ?? member.peerAddress))
                 $0.add(4, text: member.info?.clientURL ?? "")
-                $0.add(5, member.role == .learner)
+                $0.add(5, !member.role.votes)
             }
         }
     }
@@ -78,7 +78,7 @@ extension EtcdCall {
         answer.add(7, status.appliedIndex.rawValue)
         if !gateway.member.hasLeader { answer.add(8, text: GRPCStatus.noLeader.message) }
         answer.add(9, bytes)
-        answer.add(10, state.members.members.contains { $0.id == gateway.member.id && $0.role == .learner })
+        answer.add(10, state.members.members.contains { $0.id == gateway.member.id && !$0.role.votes })
     }
 
     // MARK: Alarms

@@ -244,7 +244,7 @@ package enum DiagnosisLimits {
     static let subjectsMax = 10
     /// A disk needs this beside twice the state and its history, for the log until the next snapshot.
     static let diskFreeBytesMin: UInt64 = 128 << 20
-    package static let slowSyncMicroseconds: UInt64 = 50_000
+    package static let slowSyncMicroseconds = ReplicaLimits.slowSyncMicroseconds
     /// A watcher that is away for longer than a full history lasts must read everything again.
     static let historyMillisecondsMin: UInt64 = 60_000
 }

@@ -25,6 +25,7 @@ package final class JoinThread: Sendable {
         var tls: [HostAndPort: TLSContextSource]
         var token: String?
         var addition: NewMemberDocument
+        var place: JoinPlace
         /// The boot count, which makes idempotency keys unique across restarts.
         var boot: UInt64
         /// The cluster that this member already belongs to, if any.
@@ -34,12 +35,13 @@ package final class JoinThread: Sendable {
 
         package init(
             targets: [HostAndPort], tls: [HostAndPort: TLSContextSource], token: String?, addition: NewMemberDocument,
-            boot: UInt64, ownCluster: ClusterID?, expectedCluster: ClusterID?
+            place: JoinPlace, boot: UInt64, ownCluster: ClusterID?, expectedCluster: ClusterID?
         ) {
             self.targets = targets
             self.tls = tls
             self.token = token
             self.addition = addition
+            self.place = place
             self.boot = boot
             self.ownCluster = ownCluster
             self.expectedCluster = expectedCluster
@@ -98,7 +100,7 @@ package final class JoinThread: Sendable {
 
     package func takeEvents() -> [Event] { events.takeAll() }
 
-    /// Stops sending join requests. Called once this member is a voter.
+    /// Stops sending join requests. Called once this member has joined.
     package func stop() {
         stops.post(.stop)
     }
@@ -143,14 +145,16 @@ package final class JoinThread: Sendable {
                     end = .buildTooOld(level)
                 } else if let other = memberOutOfReach(in: cluster) {
                     end = .loopbackAddress(own: request.addition.peer, other: other.peerAddress)
+                } else if request.ownCluster == nil, let obstacle = request.place.obstacle(in: cluster) {
+                    complain(target, obstacle.reason, advice: obstacle.advice)
                 } else if request.ownCluster == nil, let namesake = namesake(in: cluster) {
                     complain(
                         target, "the name \(namesake.name) belongs to the member at \(namesake.peerAddress)",
                         advice:
-                            "if this one replaces it, run 'concord member remove \(namesake.id)', and this one then "
-                            + "joins by itself; otherwise start this one with another --name and an empty directory")
+                            "if this one replaces it, \(JoinPlace.advice(toReplace: namesake, in: cluster)); "
+                            + "otherwise start this one with another --name and an empty directory")
                 } else {
-                    try requestJoin(target)
+                    try requestJoin(target, cluster)
                 }
             } catch {
                 if joins { complain(target, "\(error)") }
@@ -207,7 +211,10 @@ package final class JoinThread: Sendable {
 
         /// The cluster itself refuses a member at the same address.
         private func namesake(in cluster: ClusterDocument) -> ClusterDocument.Member? {
-            cluster.members.first { $0.name == request.addition.name && $0.peerAddress != request.addition.peer }
+            cluster.members.first {
+                $0.name == request.addition.name && $0.peerAddress != request.addition.peer
+                    && $0.id != request.place.predecessor?.description
+            }
         }
 
         /// Says why a member that the cluster is adding gets no further.
@@ -215,11 +222,13 @@ package final class JoinThread: Sendable {
             guard let own = cluster.members.first(where: { $0.id == request.addition.id }), own.role == "learner",
                 own.silentMilliseconds ?? 0 >= ServerLimits.joinerUnheardMilliseconds
             else { return }
+            let (blocks, undo) =
+                own.observer == true ? ("", "remove \(own.id)") : ("this blocks other changes of members; ", "cancel")
             let moved = own.peerAddress == request.addition.peer ? "" : ", and it is now at \(request.addition.peer)"
             complain(
                 target, "the leader does not reach this member at \(own.peerAddress)\(moved)",
-                advice: "this blocks other changes of members; check the firewall and the cluster secret, or for "
-                    + "another address run 'concord member cancel' and start this member with an empty directory")
+                advice: "\(blocks)check the firewall and the cluster secret, or for "
+                    + "another address run 'concord member \(undo)' and start this member with an empty directory")
         }
 
         /// Finds out why the cluster says that this member exists. Either another member has its address, or its id is
@@ -235,8 +244,8 @@ package final class JoinThread: Sendable {
             return isKnown(by: cluster) ? nil : occupant
         }
 
-        private mutating func requestJoin(_ target: HostAndPort) throws(SystemError) {
-            let body = JSONDocument.encode(MemberChangeRequest(add: [request.addition]))
+        private mutating func requestJoin(_ target: HostAndPort, _ cluster: ClusterDocument) throws(SystemError) {
+            let body = JSONDocument.encode(request.place.request(adding: request.addition, to: cluster))
             let key = "join-\(request.addition.id)-\(request.boot)-\(attempt)"
             let headers = [("Content-Type", "application/json"), ("Idempotency-Key", key)]
             let response = try exchange("POST", "/v1/cluster/change", headers, body, with: target)
@@ -248,8 +257,9 @@ package final class JoinThread: Sendable {
                 } else if let occupant = try examineConflict(at: target) {
                     return complain(
                         target, "the peer address \(occupant.peerAddress) belongs to member \(occupant.name)",
-                        advice: "if that member has lost its data, run 'concord member remove \(occupant.id)', and "
-                            + "this one then joins by itself; otherwise give this one another peer address")
+                        advice:
+                            "if that member has lost its data, \(JoinPlace.advice(toReplace: occupant, in: cluster)); "
+                            + "otherwise give this one another peer address")
                 }
                 throw SystemError(operation: "join by \(target)", text: reason(response))
             }

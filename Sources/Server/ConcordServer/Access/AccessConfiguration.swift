@@ -49,7 +49,7 @@ extension ServerFlags {
     }
 
     /// A cluster tells a joiner its id only after it has added it.
-    private static func belongsToCluster(_ directory: String) -> Bool {
+    static func belongsToCluster(_ directory: String) -> Bool {
         (try? MemberStore.open(ReadOnlyDisk(path: directory)))?.record.clusterID != nil
     }
 }

@@ -131,18 +131,7 @@ enum LogDump {
         case .raiseFeatureLevel(let level):
             writer.writeRaw(",\"operation\":\"raise_feature_level\"")
             writeNumber("level", UInt64(level), into: &writer)
-        case .changeMembers(let change):
-            writer.writeRaw(",\"operation\":\"change_members\"")
-            writeList("add", change.add, into: &writer) { addition, writer in
-                writer.writeRaw("{\"id\":")
-                writer.writeJSONStringLossy([UInt8]("\(MemberID(addition.id))".utf8))
-                writeText("name", [UInt8](addition.name.utf8), into: &writer)
-                writeText("peer", [UInt8](addition.peerAddress.utf8), into: &writer)
-                writer.writeRaw("}")
-            }
-            writeList("remove", change.remove, into: &writer) { id, writer in
-                writer.writeJSONStringLossy([UInt8]("\(MemberID(id))".utf8))
-            }
+        case .changeMembers(let change): write(change, into: &writer)
         case .cancelMemberChange: writer.writeRaw(",\"operation\":\"cancel_member_change\"")
         case .memberInfo(let memberInfo): write(memberInfo, into: &writer)
         case .capacity(let operation): write(operation, into: &writer)
@@ -190,6 +179,30 @@ enum LogDump {
     }
 
     // MARK: Object fields, each written with a leading comma
+
+    private static func write(_ change: ChangeMembersOperation, into writer: inout ByteWriter) {
+        func writeID(_ id: UInt128, into writer: inout ByteWriter) {
+            writer.writeJSONStringLossy([UInt8]("\(MemberID(id))".utf8))
+        }
+        writer.writeRaw(",\"operation\":\"change_members\"")
+        writeList("add", change.add, into: &writer) { addition, writer in
+            writer.writeRaw("{\"id\":")
+            writeID(addition.id, into: &writer)
+            writeText("name", [UInt8](addition.name.utf8), into: &writer)
+            writeText("peer", [UInt8](addition.peerAddress.utf8), into: &writer)
+            writer.writeRaw("}")
+        }
+        writeList("remove", change.remove, into: &writer, writeID)
+        guard !change.assignments.isEmpty else { return }
+        writeList("voters", change.assignments.voters, into: &writer, writeID)
+        writeList("observers", change.assignments.observers, into: &writer, writeID)
+        writeList("priorities", change.assignments.priorities, into: &writer) { priority, writer in
+            writer.writeRaw("{\"id\":")
+            writeID(priority.member, into: &writer)
+            writeNumber("priority", UInt64(priority.value), into: &writer)
+            writer.writeRaw("}")
+        }
+    }
 
     static func writeText(_ name: StaticString, _ text: [UInt8], into writer: inout ByteWriter) {
         writeName(name, into: &writer)

@@ -96,7 +96,8 @@ package enum ServerFlags {
             """,
         flags: [
             configurationFile, environmentFile, checkOnly,
-            name, data, listen, peerListen, cluster, join, clusterID, advertiseClient, advertisePeer, secretFile,
+            name, data, listen, peerListen, cluster, join, observer, replace, clusterID, advertiseClient, advertisePeer,
+            secretFile,
             previousSecretFile, allowUnauthenticated, heartbeat, electionTimeout, snapshotAfter, featureLevelMax,
             allowedHosts, allowedOrigins, logLevel, dnsListen, dnsDomain, dnsStale, slowRequest, connectionsPerAddress,
             ioThreads, memory,
@@ -167,7 +168,7 @@ package enum ServerFlags {
             }
     }
 
-    private static let clusterIdentifier = ValueParser<ClusterID>(
+    static let clusterIdentifier = ValueParser<ClusterID>(
         placeholder: "ID", expectation: "the id of a cluster, 32 hexadecimal digits, as 'concord status' shows it"
     ) { ClusterID($0) }
 
@@ -250,6 +251,7 @@ package enum ServerFlags {
             allowedHosts: arguments[allowedHosts] ?? [], minimumLogLevel: level(arguments[logLevel]))
         configuration.allowedOrigins = arguments[allowedOrigins] ?? []
         configuration.unknownVariables = UnknownVariable.all(in: environment.keys.sorted())
+        configuration.place = try place(from: arguments)
         configuration.secretFile = arguments[secretFile]
         try readTraffic(from: arguments, into: &configuration)
         configuration.probeAllowList = try probeAllowList(from: arguments)

@@ -40,7 +40,7 @@ final class FaultKeeper {
         let age = check.age(now: now)
         hungRounds = age >= ServerLimits.hungDiskMilliseconds ? hungRounds + 1 : 0
         unreadyRounds =
-            gateway.member.isHealthy || gateway.member.isDiverged || !replica.isVoter ? 0 : unreadyRounds + 1
+            gateway.member.isHealthy || gateway.member.isDiverged || !replica.hasJoined ? 0 : unreadyRounds + 1
 
         var faults = hungRounds > 1 ? [MemberFault.diskHangs(at: name, milliseconds: age)] : []
         if let fault = check.restartFault { faults.append(fault) }

@@ -176,6 +176,14 @@ extension ServerLoop {
             logMemoryCorruption()
             exit = .failed
         case .rolledBack(let evidence): haltAfterRollback(evidence)
+        case .observerTooSmall(let bytes):
+            log.error(
+                "observer_too_small",
+                [
+                    ("reason", "the cluster's data does not fit into this observer's memory limit"),
+                    ("advice", "give it as much memory as the voters have; today it needs \(bytes >> 20 + 1) MiB"),
+                ])
+            exit = .configuration
         }
     }
 

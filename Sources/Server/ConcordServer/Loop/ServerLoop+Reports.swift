@@ -17,6 +17,8 @@ extension ServerLoop {
                 "leadership_stays",
                 [("to", .text(name(of: transfer.target))), ("reason", "\(transfer.reason)")])
         case .leaderLimps(let leader): log.warning("leader_limps", [("leader", .text(name(of: leader)))])
+        case .prefers(let member, let milliseconds):
+            log.info("leader_preferred", [("member", .text(name(of: member))), ("wait_ms", .number(milliseconds))])
         case .diskHangs(let milliseconds):
             log.warning(
                 "disk_hangs",
@@ -179,7 +181,7 @@ extension ServerLoop {
                 ])
         case .formed, .raftStatus, .transferAbandoned, .listDiffers, .snapshotInstalled, .snapshotRefused,
             .snapshotPostponed, .diskHangs, .followerDisksHang, .logLossResolved, .logLossUnrecoverable, .memberStalled,
-            .leaderLimps:
+            .leaderLimps, .prefers:
             break
         }
     }

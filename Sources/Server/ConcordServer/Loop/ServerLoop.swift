@@ -296,7 +296,7 @@ final class ServerLoop: MemberOwner {
         if let targets = effects.targets { peers.setTargets(targets, now: now) }
         for notice in effects.notices { report(notice) }
         if let reason = effects.halt { halt(reason) }
-        if let thread = join, !hasJoined, member.withReplica({ $0.isVoter }) {
+        if let thread = join, !hasJoined, member.withReplica({ $0.hasJoined }) {
             log.info("joined", [("name", .text(replica.record.name))])
             thread.stop()
             hasJoined = true

@@ -27,7 +27,7 @@ struct MetricsPage {
         ingress.gateway.metrics.write(to: &page)
         addConnections(ingress)
         addLoad(ingress.gateway)
-        addRaft(voters: replica.votersCount)
+        addRaft(voters: replica.votersCount, isObserver: replica.isObserver)
         addState(replica.state, zones: ingress.gateway.environment.zones)
         addCapacity(replica, ingress.gateway)
         addHealth(replica.state, replica.probeMetrics)
@@ -77,9 +77,10 @@ struct MetricsPage {
             "The most CPU time that one turn has used.")
     }
 
-    private mutating func addRaft(voters: Int) {
+    private mutating func addRaft(voters: Int, isObserver: Bool) {
         let raft = status.raftStatus
         flag("concord_raft_is_leader", raft.role == .leader, "Whether this member is the leader.")
+        flag("concord_raft_is_observer", isObserver, "Whether this member is an observer.")
         flag("concord_raft_has_leader", raft.leader != nil, "Whether this member knows a leader.")
         page.add(.counter, "concord_raft_leader_changes_total", metrics.leaderChanges, "Terms seen to have a leader.")
         page.add(.gauge, "concord_raft_term", raft.term.rawValue, "The current term.")

@@ -189,7 +189,15 @@ extension RequestGenerator {
             let addition: [JSON]? = maybe(60, known.member).map {
                 [["id": $0, "name": "again", "peer": "10.0.9.9:7401"]]
             }
-            request.document = ["add": addition, "remove": addition == nil || chance(30) ? ["7".padded(to: 32)] : nil]
+            let stranger = "8".padded(to: 32)
+            let assigned = addition == nil ? pick(["voters", "observers", "priorities", ""]) : ""
+            let (removal, priorities): ([String], JSON) = (["7".padded(to: 32)], [stranger: 0])
+            request.document = [
+                "add": addition, "remove": addition == nil || chance(30) ? removal : nil,
+                "voters": assigned == "voters" ? [stranger] : nil,
+                "observers": assigned == "observers" ? [stranger] : nil,
+                "priorities": assigned == "priorities" ? priorities : nil,
+            ]
         default: break
         }
         return request

@@ -48,6 +48,8 @@ extension PeerMessage {
         case .memberMet: "memberMet"
         case .recollection: "recollection"
         case .vitals: "vitals"
+        case .candidacy: "candidacy"
+        case .candidacyEcho: "candidacyEcho"
         case .health: "health"
         case .probeRequests: "probeRequests"
         case .probeReports: "probeReports"

@@ -56,7 +56,8 @@ extension ClusterSimulation {
         case .restCutOff: isolateOthers()
         case .eachServes:
             for position in settledVoters?.healed ?? [] { demandService(of: members[position], timeout: 250) }
-            events.schedule(.stage(.failedTransfer), at: now + 320_000)
+            // Priorities would compete with the transfers of the next stages.
+            events.schedule(.stage(plan.hasSites ? .served : .failedTransfer), at: now + 320_000)
         case .failedTransfer: attemptImpossibleTransfer()
         case .targetHealed:
             if let cut = healthyTransfer?.cut { network.heal(from: cut.from, to: cut.to) }
@@ -80,6 +81,7 @@ extension ClusterSimulation {
             events.schedule(.stage(.strandedStopped), at: now + ClusterSimulation.lastStageMicroseconds / 2)
         case .strandedStopped:
             for member in strandedMembers { markLost(member, "it cannot learn that it was removed") }
+        case .over where now < leadWatch.dueAt: events.schedule(.stage(.over), at: leadWatch.dueAt + 10_000_000)
         case .over:
             problem("not settled \(ClusterSimulation.lastStageMicroseconds) µs into the last stage: \(raftStatuses)")
         }
@@ -253,7 +255,7 @@ extension ClusterSimulation {
     var isAtRest: Bool {
         guard let healing, healing.stage == .served, library?.isDone != false, wire.clients.allSatisfy(\.isDone),
             usableMembers.allSatisfy(\.waiting.isEmpty),
-            membershipChangesAreSettled, healthIsSettled
+            membershipChangesAreSettled, healthIsSettled, !plan.hasSites || leadWatch.isSettled
         else { return false }
         let quorum = remainingMembers(healing.quorum)
         let running = quorum.map { members[$0].running }

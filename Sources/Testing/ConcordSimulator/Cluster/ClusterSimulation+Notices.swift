@@ -18,6 +18,7 @@ extension ClusterSimulation {
         case .leaderLimps(let leader): checkLimps(leader, saidBy: member)
         case .listDiffers, .transferAbandoned, .snapshotPostponed, .statesAgreeAgain, .snapshotUnusable, .memberStalled:
             break
+        case .prefers(let other, let milliseconds): checkPreference(of: member, for: other, in: milliseconds)
         case .diskHangs: coverage.reached(.hungLeaderSteppedDown)
         case .followerDisksHang: traceEvent("\(member.name) steps down, because its quorum cannot write")
         case .logLossResolved, .logLossUnrecoverable: observeLogLoss(notice, of: member)

@@ -76,6 +76,7 @@ package final class ClusterSimulation {
     /// unless that member was being removed.
     var unserved: [(position: Int, what: String)] = []
     var upgrades = Upgrades()
+    var leadWatch = LeadWatch()
     /// The random source for fault decisions made during the run.
     var faultRandom: SeededRandom
     var jobRaces: JobRaces
@@ -127,6 +128,7 @@ package final class ClusterSimulation {
         if let endurance = plan.endurance { startEndurance(endurance) } else { startWireClients() }
         events.schedule(.trickle, at: random.below(500_000))
         if plan.classes.contains(.upgrade) { drawBuilds(&random) }
+        if plan.hasSites { measureMachines() }
         if plan.hasHealthChecks { startRegistrants() }
         for member in members {
             setRate(of: member, &random)
@@ -168,7 +170,7 @@ package final class ClusterSimulation {
         library?.clients.end()
         neighbourhood?.end()
         recordCoverage()
-        if plan.kind == .tree { runComponentTrials() }
+        if plan.kind == .tree, !plan.hasSites { runComponentTrials() }
     }
 
     private func runComponentTrials() {

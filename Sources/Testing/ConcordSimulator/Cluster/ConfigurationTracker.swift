@@ -63,7 +63,7 @@ struct ConfigurationTracker {
     /// one is unknown.
     func votersExcept(_ member: Int) -> [Int]? {
         guard let configuration = latest(of: member), let own = ids[member] else { return nil }
-        let others = configuration.members.filter { $0.role != .learner && $0.id != own }
+        let others = configuration.members.filter { $0.role.votes && $0.id != own }
         let positions = others.compactMap { ids.firstIndex(of: $0.id) }
         return positions.count == others.count && !positions.isEmpty ? positions : nil
     }

@@ -153,6 +153,13 @@ package enum Sometimes: String, CaseIterable, Sendable {
     case greedyWroteInBulk = "a greedy token's large write succeeded beside a bystander"
     case greedyOverloaded = "a greedy token was refused as overload"
     case greedyFilledState = "a greedy token filled the state or its quota"
+
+    case observerAdded = "a member joined as an observer"
+    case observerPromoted = "an observer became a voter"
+    case voterDemoted = "a voter became an observer"
+    case observerServed = "an observer answered a write"
+    case leadMovedUnderFaults = "a leader handed over by priority while faults lasted"
+    case leadWithheld = "a leader passed over a preferred member that had failed"
 }
 
 /// Coverage counters for one run or for many.

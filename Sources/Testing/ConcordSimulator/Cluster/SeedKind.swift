@@ -23,6 +23,8 @@ package enum SeedKind: String, CaseIterable, Sendable {
     case neighbours
     /// Machines with real agent cores, in `ConcordFleet`.
     case fleet
+    /// The clients of `tree`, `holders` or `mixed`, with observers and priorities that change under faults.
+    case sites
 
     package static let seedsCount: UInt64 = 1_000_000_000
 
@@ -59,6 +61,7 @@ package enum SeedKind: String, CaseIterable, Sendable {
         case .badWorld: all(from: .leaderKilledInBadWorld, through: .directoryRemoved)
         case .library: all(from: .libraryReplayed, through: .libraryWatchRestarted)
         case .neighbours: all(from: .greedyWroteInBulk, through: .greedyFilledState)
+        case .sites: all(from: .observerAdded, through: .leadWithheld)
         case .mixed: [.leaseExpired, .tokenRevoked] + Self.etcd.situations + Self.consul.situations
         default: []
         }

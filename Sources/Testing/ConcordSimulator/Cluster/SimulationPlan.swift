@@ -8,6 +8,8 @@ package import ConcordReplica
 package struct SimulationPlan: Sendable {
     package let seed: UInt64
     let kind: SeedKind
+    /// Whether members get roles and priorities. `kind` then names the clients.
+    let hasSites: Bool
     /// The initial cluster size, from 1 to 7.
     package var members: Int
     /// The number of extra members that wait to be added to the cluster.
@@ -75,7 +77,8 @@ package struct SimulationPlan: Sendable {
 
     package init(seed: UInt64) {
         self.seed = seed
-        let kind = SeedKind(of: seed)
+        hasSites = SeedKind(of: seed) == .sites
+        let kind = hasSites ? [.tree, .holders, .tree, .mixed][Int(seed % 4)] : SeedKind(of: seed)
         self.kind = kind
         var random = SeededRandom(seed: seed ^ 0x5157_4152_4D00)
         members = SimulationPlan.sizes[Int(random.below(UInt64(SimulationPlan.sizes.count)))]
@@ -119,8 +122,24 @@ package struct SimulationPlan: Sendable {
         if outlastsReserves { shrinkReserves(&random) }
         if kind == .badWorld || kind == .holders && seed.isMultiple(of: 10) { enterBadWorld(&random) }
         if kind == .neighbours { meetNeighbours(&random) }
+        if hasSites { makeRoomForSites() }
         faults = drawFaults(&random)
+        if hasSites { addChanges(&random) }
         if isTree { drawPace(&random) } else { delayFaults() }
+    }
+
+    /// A member gets the lead only after seconds of health, so the faults last longer.
+    private mutating func makeRoomForSites() {
+        classes = classes.union([.membership]).subtracting([.wipe, .bitRot, .badMemory, .upgrade])
+        members = max(members, 3)
+        faultyMicroseconds += 8_000_000
+    }
+
+    private mutating func addChanges(_ random: inout SeededRandom) {
+        for time in [1_000_000, 1_500_000, random.below(faultyMicroseconds)] {
+            faults.append(PlannedFault(time: time, faultClass: .membership, seed: random.next()))
+        }
+        faults.sort { $0.time < $1.time }
     }
 
     private mutating func delayFaults() {

@@ -1,3 +1,4 @@
+import ConcordGateway
 import ConcordModel
 import ConcordReference
 import ConcordReplica
@@ -29,6 +30,9 @@ extension ClusterSimulation {
         checkNotDiverged(in: reply, of: member)
         checkDeadline(of: reply.id, at: member)
         checkMetadata(of: reply, from: member)
+        if plan.hasSites, case .outcome = reply.result, member.running?.withReplica({ $0.isObserver }) == true {
+            coverage.reached(.observerServed)
+        }
         switch reply.result {
         case .failed(.noSpace): checkRefusalForSpace(by: member)
         case .failed(.overloaded): checkOverload(of: member)

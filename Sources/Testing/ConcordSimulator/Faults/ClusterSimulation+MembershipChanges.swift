@@ -36,7 +36,7 @@ extension ClusterSimulation {
         for membershipRequest in 0..<requestsCount {
             // The second request is often a cancellation, which may hit the first change at any stage.
             let isCancel = random.chance(percent: membershipRequest > 0 ? 50 : 15)
-            let operation = isCancel ? nil : drawChange(of: state, &random)
+            let operation = isCancel ? nil : withAssignments(drawChange(of: state, &random), of: state, &random)
             if let operation, operation == ChangeMembersOperation(), random.chance(percent: 90) { continue }
             let asked = members.filter { $0.isUp && !$0.isPaused && $0.running?.replica.isFormed == true }
             guard !asked.isEmpty else { return }
@@ -85,7 +85,7 @@ extension ClusterSimulation {
     }
 
     private func drawChange(of state: Membership, _ random: inout SeededRandom) -> ChangeMembersOperation {
-        let voters = state.members.filter { $0.role != .learner && $0.role != .outgoing }.map(\.id)
+        let voters = state.members.filter { $0.role.votes && $0.role != .outgoing }.map(\.id)
         let free = members.filter { member in
             guard let id = member.knownID?.rawValue, !member.hasLeft else { return false }
             return !state.members.contains { $0.id == id } && !state.wasMember(id)
@@ -224,8 +224,9 @@ extension ClusterSimulation {
         var needed: [Set<MemberID>] = possible.flatMap { [$0.oldVoters, $0.newVoters] }
         for base in possible {
             for change in open {
-                let removed = Set(change.remove.map { MemberID($0) })
-                needed.append(base.newVoters.subtracting(removed).union(change.add.map { MemberID($0.id) }))
+                let removed = (change.remove + change.assignments.observers).map { MemberID($0) }
+                let added = (change.add.map(\.id) + change.assignments.voters).map { MemberID($0) }
+                needed.append(base.newVoters.union(added).subtracting(removed))
             }
         }
         var all = Set(possible.flatMap { $0.members.map(\.id) })
@@ -252,7 +253,7 @@ extension ClusterSimulation {
     private var openChanges: [ChangeMembersOperation] {
         let state = latestMembership
         var open: [ChangeMembersOperation] = []
-        if let change = state?.change { open.append(.init(add: change.add, remove: change.remove)) }
+        if let change = state?.change { open.append(change.operation) }
         for (_, asked) in membershipRequests.sorted(by: { $0.key.rawValue < $1.key.rawValue }) {
             guard let operation = asked.operation else { continue }
             switch asked.status {
@@ -300,13 +301,25 @@ extension ClusterSimulation {
         func before(_ role: ClusterMember.Role) -> Set<UInt128> {
             Set(state.members.filter { $0.role == role }.map(\.id))
         }
-        let (added, removed) = (Set(change.add.map(\.id)), Set(change.remove))
+        let observers = Set(change.assignments.observers)
+        let added = Set(change.add.map(\.id)).subtracting(observers)
+        let promoted = before(.observer).intersection(change.assignments.voters)
+        let removed = before(.voter).intersection(observers.union(change.remove))
+        let isPreparing = change.isCancelled || !ids(.learner).isEmpty
+        let observing = before(.observer).union(observers).subtracting(promoted.union(removed).union(change.remove))
+        if ids(.observer) != (isPreparing ? before(.observer) : observing) {
+            problem("configuration \(index.rawValue) has other observers than change \(change) asks for")
+        }
+        if change.add.contains(where: { ids(.observer).contains($0.id) }) { coverage.reached(.observerAdded) }
+        if !ids(.incoming).isDisjoint(with: promoted) { coverage.reached(.observerPromoted) }
+        if !ids(.observer).isDisjoint(with: before(.outgoing)) { coverage.reached(.voterDemoted) }
         if configuration.members.contains(where: { state.wasMember($0.id.rawValue) }) {
             problem("configuration \(index.rawValue) names a former member")
         }
         if configuration.isJoint {
             let isRight =
-                !change.isCancelled && !state.isJoint && before(.learner) == added && ids(.incoming) == added
+                !change.isCancelled && !state.isJoint && before(.learner) == added
+                && ids(.incoming) == added.union(promoted)
                 && ids(.outgoing) == removed && ids(.voter) == before(.voter).subtracting(removed)
                 && ids(.learner) == []
             if !isRight { problem("joint configuration \(index.rawValue) is not what change \(change) asks for") }

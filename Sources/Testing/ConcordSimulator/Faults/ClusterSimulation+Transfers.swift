@@ -176,7 +176,7 @@ extension ClusterSimulation {
         return others.isEmpty ? nil : (leader, members[others[Int(random.below(UInt64(others.count)))]])
     }
 
-    private var leaderOfQuorum: SimulatedMember? {
+    var leaderOfQuorum: SimulatedMember? {
         guard let quorum = healing?.quorum.sorted() else { return nil }
         let leaders = quorum.filter { members[$0].running?.withReplica { $0.isLeader } == true }
         return leaders.max { term(of: $0) < term(of: $1) }.map { members[$0] }

@@ -47,9 +47,14 @@ package struct StopVerdict: Encodable, Equatable {
             ["cannot_restart", "directory_removed"].contains($0.id) && $0.subject == leaving.name
         }
         member = leaving.name
-        mayStop = cluster.change == nil && obstacle == nil && 2 * left.count > voters.count
+        mayStop =
+            cluster.change == nil && obstacle == nil && (leaving.observer == true || 2 * left.count > voters.count)
         guard cluster.change == nil, obstacle == nil else {
             reason = obstacle.map { String($0.text.dropLast()) } ?? "a change of membership is under way"
+            return
+        }
+        guard leaving.observer != true else {
+            reason = "it is an observer, which no quorum needs"
             return
         }
         var parts = ["\(left.count) of \(voters.count) voters would remain, and \(voters.count / 2 + 1) are needed"]

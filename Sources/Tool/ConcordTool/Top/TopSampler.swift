@@ -48,7 +48,7 @@ struct TopSampler: Sendable {
                 ?? readings.first { $0.endpoint == member.clientURL.flatMap { ConcordEndpoint($0) } }
             var row = reading.map { self.row($0, name: member.name) } ?? .init(name: member.name, state: "no address")
             if report.leader != nil { row.lag = member.lag }
-            if member.role == "learner" { row.role = member.role }
+            if member.role == "learner" { row.role = member.observer == true ? "observer" : member.role }
             report.members.append(row)
         }
         // Several endpoints may lead to one member.

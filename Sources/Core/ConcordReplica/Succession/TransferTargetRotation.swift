@@ -1,6 +1,4 @@
-import ConcordModel
 import ConcordRaft
-import ConcordStorage
 
 /// Chooses transfer targets for a leader with a full disk or a diverged state. It tries the candidates in turn, because
 /// even a responsive member may fail to take over, for example if its disk hangs.
@@ -22,21 +20,5 @@ struct TransferTargetRotation: Sendable {
         if untried == nil { tried = [] }
         tried.append(untried ?? best)
         return untried ?? best
-    }
-}
-
-extension Replica {
-    /// The members this leader has heard from within an election timeout, including itself.
-    var liveMembers: [MemberProgress] {
-        raft?.progress(now: now).filter { $0.silentMilliseconds < start.raft.electionTimeoutMilliseconds } ?? []
-    }
-
-    /// Returns the other live members eligible to lead, most up to date first, with ties broken by id.
-    func transferCandidates(where mayLead: (MemberID) -> Bool) -> [MemberID] {
-        let others = liveMembers.filter { progress in
-            let role = raft?.configuration.member(progress.id)?.role
-            return progress.id != record.id && (role == .voter || role == .incoming) && mayLead(progress.id)
-        }
-        return others.sorted { ($0.matchIndex, $1.id) > ($1.matchIndex, $0.id) }.map(\.id)
     }
 }

@@ -105,6 +105,11 @@ extension Raft {
         }
     }
 
+    /// How long a follower took to answer this leader's latest round, in milliseconds.
+    package func roundTrip(to member: MemberID) -> UInt64? {
+        leaderState.position(of: member).map { leaderState.peers[$0].contact.roundTripMilliseconds }
+    }
+
     /// The peers that need a snapshot to catch up. Empty unless this member leads.
     package var membersThatNeedSnapshot: [MemberID] {
         role == .leader ? leaderState.peers.filter(\.needsSnapshot).map(\.id) : []

@@ -62,6 +62,7 @@ import Testing
         case .behind: cluster.members[1].held = [.logWrites]
         case .missesVoter: cluster.loses = { from, to, _ in from + to == 3 }
         }
+        cluster.put()
         for round in 0..<20 {
             if round == 5 { cluster.assign(priorities: [0, 100, 0]) }
             cluster.scripted.paused = ailment == .stalls ? [cluster.members[1]] : []

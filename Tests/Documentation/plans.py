@@ -83,8 +83,7 @@ DEPLOYMENT = {
     }),
     "docs/guides/runbooks/replace-a-member.md": runbook({
         "concord status": MEMBERS,
-        "member remove": NUMBERS,
-        "concord-deploy add": Rule(before="machine c 10.0.0.3"),
+        "concord-deploy replace": Rule(before="machine c 10.0.0.3"),
         "start c": Rule(before="give_disk c", after="! concord token list | grep join"),
     }, before="destroy c", after="ssh c systemctl restart concord; await 'voters 3'"),
     "docs/guides/runbooks/resize.md": runbook({
@@ -113,6 +112,18 @@ DEPLOYMENT = {
         "concordd verify": NUMBERS,
         "restore a": NUMBERS,
     }, before="concord -e https://10.0.0.1:7400 get /greeting && lose_disk b && lose_disk c"),
+    "docs/guides/sites.md": runbook({
+        "add --observer": Rule(before="machine d 10.0.0.4"),
+        "demote d": Rule(after="concord-deploy restart d && concord-deploy remove d"),
+    }),
+    "docs/guides/runbooks/standby.md": Plan({"restore d": NUMBERS}, follows=("docs/guides/deploy.md",), before="""
+        machine d 10.0.0.4
+        (cd ~/concord-admin && . ./admin.env &&
+            concord-deploy add --observer d=10.0.0.4 && concord-deploy install d && concord-deploy start d &&
+            ssh d systemctl stop concord && concord lock /job -- printenv CONCORD_FENCING_TOKEN >~/unseen-token)
+        destroy a; destroy b; destroy c""", after="""
+        await 'voters 1' && [ $(concord get /greeting) = hello ] &&
+            [ $(concord lock /job -- printenv CONCORD_FENCING_TOKEN) -gt $(cat ~/unseen-token) ]"""),
     "docs/guides/runbooks/full-disk.md": runbook({
         "concord doctor#1": NUMBERS | Rule(code=1, repeated=True),
         "df -h": NUMBERS | Rule(before="grow_disk c"),

@@ -46,6 +46,7 @@ def connect_sites(round_trip_ms: int) -> None:
 
 
 def member_at(site: str, name: str, flags: Sequence[str] = ()) -> Member:
-    member = Member(name, site, flags=["--cluster-secret-file", "secret", *flags]).with_certificate()
+    member = Member(name, site, flags=["--cluster-secret-file", "secret", "--allow-unauthenticated", *flags])
+    member.with_certificate()
     member.wrapper = ["ip", "netns", "exec", "far"] if site == FAR else []
     return member

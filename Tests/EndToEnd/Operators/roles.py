@@ -60,8 +60,8 @@ def main(_: argparse.Namespace) -> None:
     equal({member["id"] for member in listed(cluster).values()}, members, "the members")
 
     observer.stop()
-    observer.start("--memory", "96MiB")
-    equal(set(cluster.put_all((f"/large/{number}", bytes(1_000_000)) for number in range(24))), {201}, "the writes")
+    observer.start("--memory", "128MiB")
+    equal(set(cluster.put_all((f"/large/{number}", bytes(1_000_000)) for number in range(36))), {201}, "the writes")
     equal(observer.process.wait(), 78, "the small observer's exit code")
     observer.logged("observer_too_small")
-    equal(len(observer.start().value("/large/23")), 1_000_000, "the value at the larger observer")
+    equal(len(observer.start().value("/large/35")), 1_000_000, "the value at the larger observer")

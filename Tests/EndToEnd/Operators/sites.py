@@ -24,16 +24,15 @@ def main(_: argparse.Namespace) -> None:
         waits = []
         for turn in range(10):
             victim = until(lambda: leader(near), "a leader")
+            other = near[victim is near[0]]
+            # The near member wins nearly every election, unless it has missed a write.
+            misses_write = number == signal.SIGKILL and turn < 2
+            if misses_write:
+                other.stop()
             victim.put("/turn", str(turn))
-            others = [member for member in near if member is not victim]
-            # The near member would win nearly every election, unless it is a little late.
-            late = others if number == signal.SIGKILL and turn % 2 else []
-            for member in late:
-                member.process.signal(signal.SIGSTOP)
             victim.stop(number)
-            for member in late:
-                time.sleep(0.2)
-                member.process.signal(signal.SIGCONT)
+            if misses_write:
+                other.start()
             victim.start()
             quiet = time.monotonic()
             until(lambda: leader(near), f"the lead is near after {number.name} {turn}", 10)

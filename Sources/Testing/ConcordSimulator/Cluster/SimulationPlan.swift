@@ -128,14 +128,15 @@ package struct SimulationPlan: Sendable {
         if isTree { drawPace(&random) } else { delayFaults() }
     }
 
-    /// A member gets the lead only after seconds of health, so the faults last longer.
+    /// A member gets the lead only after seconds of health, so the faults last longer, and come in waves.
     private mutating func makeRoomForSites() {
         classes = classes.union([.membership]).subtracting([.wipe, .bitRot, .badMemory, .upgrade])
         members = max(members, 3)
-        faultyMicroseconds += 8_000_000
+        faultyMicroseconds += 13_000_000
     }
 
     private mutating func addChanges(_ random: inout SeededRandom) {
+        faults.removeAll { $0.time % 8_000_000 < 5_500_000 }
         for time in [1_000_000, 1_500_000, random.below(faultyMicroseconds)] {
             faults.append(PlannedFault(time: time, faultClass: .membership, seed: random.next()))
         }

@@ -56,7 +56,7 @@ extension ClusterSimulation {
     }
 
     /// Sometimes schedules a crash or partition during the change, in addition to the planned faults.
-    private func maybeDisruptChange(_ random: inout SeededRandom) {
+    func maybeDisruptChange(_ random: inout SeededRandom) {
         guard random.chance(percent: 60) else { return }
         let moment = now + random.below(random.chance(percent: 50) ? 5000 : 400_000)
         let leader = members.first { $0.running?.replica.isLeader == true }

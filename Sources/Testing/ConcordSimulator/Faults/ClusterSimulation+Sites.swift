@@ -59,6 +59,8 @@ extension ClusterSimulation {
             coverage.reached(.leadWithheld)
         } else if healing == nil {
             coverage.reached(.leadMovedUnderFaults)
+            var random = SeededRandom(seed: faultRandom.next())
+            maybeDisruptChange(&random)
         }
         guard milliseconds > 0 else { return }
         leadWatch.dueAt = max(leadWatch.dueAt, now + milliseconds * 1010 + Self.placingMicroseconds)

@@ -45,6 +45,11 @@ class SignInTests(BrowserTest):
         self.click('Sign in')
         self.sign_in(member.token)
         self.see('fast')
+        for page in self.script('return [...document.querySelectorAll("#navigation a")].map((a) => a.innerText)'):
+            self.open(page.lower())
+            self.see(page, within='#navigation [aria-current=page]')
+            self.assertNotIn('needs the right', self.text())
+        self.open('consul', 'No keys here')
         self.open('cluster', 'Healthy')
         self.find('#account').click()
         self.check_layout('account')

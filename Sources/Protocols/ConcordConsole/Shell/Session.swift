@@ -14,7 +14,7 @@ let sessionJS: StaticString = #"""
     export const may = (scope, level, path = '/') => !session.identity?.enabled || session.identity.rights.some(
       (right) => right.scope === scope && levels.indexOf(right.level) >= levels.indexOf(level)
         && (['etcd', 'consul'].includes(scope) || covers(right.prefix, path))
-        || scope === 'etcd' && right.scope === 'auth' && right.level === 'admin');
+        || ['etcd', 'consul'].includes(scope) && right.scope === 'auth' && right.level === 'admin');
 
     // A button that is disabled unless the user has the right [scope, level, path].
     export function action(label, right, onclick, attributes) {

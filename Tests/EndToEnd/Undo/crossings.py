@@ -57,6 +57,7 @@ def tokens() -> None:
     server.consul("DELETE", "kv/c/k")
     says(server.type("undo", "/", "--to", good), f"concord undo etcd: --to {good}", f"concord undo consul: --to {good}")
     says(server.type("undo", "/c", "--to", good, code=1), f"concord undo consul:c --to {good}")
+    says(server.type("undo", "/c/", "--to", good, "--keep-new", code=1), f"undo consul:c/ --to {good} --keep-new")
     for prefix, right in [("etcd:", "etcd:read"), ("consul:c/", "consul:admin:c/"), ("/", "kv:read")]:
         says(server.type("undo", prefix, "--to", good, "--yes", token="writer", code=1), "forbidden", right)
     for key in ("etcd:/f", "consul:d", "/b"):
@@ -89,6 +90,8 @@ def limits() -> None:
     server.type("lock", "/lock", "--", "concord", "undo", "/app", "--to", good, "--yes")
     check_queue_and_secret(server)
     says(server.type("undo", "/app", "--to", good, code=1), "compacted", "concord undo /app --from FILE")
+    says(server.type("undo", "/app", "--to", good, "--skip", "/app/a", "--keep-new", code=1),
+         "--from FILE --skip /app/a --keep-new")
 
     server.send("PUT", "/v1/cluster/settings", {"settings": {"history_revisions_max": 1000}})
     for name in "abcde":
@@ -161,6 +164,14 @@ def advice() -> None:
     settings = {"CONCORD_ENDPOINTS": server.url, "CONCORD_CA_FILE": "pki/ca.crt", "CONCORD_TOKEN_FILE": "admin.token"}
     subprocess.run(["bash", "-c", command + " --yes"], env=ENVIRONMENT | settings, check=True, capture_output=True)
     check(server.type("get", name).strip() == "v" and not Path("pasted").exists(), f"{command} has done something else")
+    good = server.revision()
+    server.type("put", "/other", "v")
+    command = server.type("undo", "/", "--to", good, "--skip", name, "--yes").split("back: ")[1].splitlines()[0]
+    server.type("put", name, "newer")
+    subprocess.run(["bash", "-c", command + " --yes"], env=ENVIRONMENT | settings, check=True, capture_output=True)
+    check(server.type("get", name).strip() == "newer", f"{command} has changed the skipped key")
+    check(server.value("/other") == b"v", f"{command} has not taken the undo back")
+    says(server.type("undo", "/", "--to", "2999-01-01T00:00:00Z"), "in the future")
     server.type("token", "revoke", "stranger")
     says(server.type("doctor", token="stranger", code=1), "unauthenticated", "--token-file")
     says(concord("-e", server.url, "--ca-file", "pki/ca.crt", "doctor", code=1), "unauthenticated", "--token-file")

@@ -55,6 +55,9 @@ extension Tool {
             }
         default: return failUsage("give either '--to' with a revision or a time, or '--from' with a backup")
         }
+        if case .history(let moment) = source, moment.isInFuture, !isJSON {
+            note("that time is in the future, so it stands for the present; check its date and its zone")
+        }
         let reader = UndoReader(
             client: client, rights: try await CallerRights(of: client), assumesOpen: parsed[ToolDeclaration.assumesOpen]
         )
@@ -66,7 +69,9 @@ extension Tool {
             let cause = error.code == .compacted ? error.detail : "too much has changed since then to read it"
             return try stop(
                 ConcordError(error.code, status: error.status, detail: cause, path: prefix.argument),
-                advice: "use a backup: concord undo \(ShellWord.quoted(prefix.argument)) --from FILE")
+                advice:
+                    "use a backup: concord undo \(ShellWord.quoted(prefix.argument)) --from FILE\(skipFlags)\(keepFlag)"
+            )
         }
         if source.isHistory { source = .history(.revision(past.revision)) }
         return try await undo(prefix, to: past, from: source, skipping: skipped, reader)
@@ -113,6 +118,13 @@ extension Tool {
         return plan.isPartial ? .partial : .success
     }
 
+    /// A suggested command must spare the keys that this one spares.
+    private var skipFlags: String {
+        (parsed[ToolDeclaration.undoSkipped] ?? []).map { " --skip \(ShellWord.quoted($0))" }.joined()
+    }
+
+    private var keepFlag: String { parsed[ToolDeclaration.keepsNew] ? " --keep-new" : "" }
+
     private static func undoPrefix(_ text: String) throws(ConcordError) -> KeyPrefix {
         let prefix = KeyPrefix(text: Array(text.utf8))
         if let prefix, !prefix.scope.hasPaths { return prefix }
@@ -133,7 +145,9 @@ extension Tool {
         async -> [String]
     {
         guard prefix.scope == .kv else { return [] }
-        let name = prefix.ownKey ?? []
+        var name = prefix.ownKey ?? []
+        // Without its slash, /app/ would also cover /apple there.
+        if !name.isEmpty, parsed[ToolDeclaration.undoPrefix].utf8.last == Key.separator { name.append(Key.separator) }
         var hints: [String] = []
         for case (let owner, let other?) in [
             ("etcd", KeyPrefix(.etcd, name)), ("Consul", KeyPrefix(.consul, Array(name.dropFirst()))),
@@ -141,7 +155,8 @@ extension Tool {
             guard let keys = try? await source.keys(in: other, detail: .first, reader).keys, !keys.isEmpty else {
                 continue
             }
-            hints.append("\(owner)'s keys are separate; for those, use: \(source.command(for: other, at: revision))")
+            hints.append(
+                "\(owner)'s keys are separate; for those, use: \(source.command(for: other, at: revision))\(keepFlag)")
         }
         return hints
     }
@@ -180,7 +195,7 @@ extension Tool {
                 try await writer.writeNext()
                 if !hasNamedWayBack, let first = writer.revisions.first {
                     progress.clear()
-                    note("to take this back: \(Tool.undoCommand(report.path, to: first - 1))")
+                    note("to take this back: \(Tool.undoCommand(report.path, to: first - 1))\(skipFlags)")
                     hasNamedWayBack = true
                 }
                 progress.show("made \(total - writer.remainingCount) of \(total) changes")

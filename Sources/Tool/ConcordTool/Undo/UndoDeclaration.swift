@@ -18,6 +18,8 @@ enum UndoMoment: Sendable {
         }
     }
 
+    var isInFuture: Bool { if case .time(let time) = self { time > .now } else { false } }
+
     /// Foundation alone would take February 31, hour 25 and trailing text.
     private static func time(of text: String) -> Date? {
         let form = /[0-9-]{10}T([01][0-9]|2[0-3]):[0-5][0-9]:[0-5][0-9](Z|[+-][01][0-9]:?[0-5][0-9])/

@@ -79,29 +79,27 @@ import Testing
     private var now: UInt64 = 0
 
     /// Returns the milliseconds that the member reports after so many idle seconds.
-    private mutating func idle(seconds: Int, write: UInt64, emptySync: UInt64) -> UInt64 {
+    private mutating func idle(seconds: Int, sync: UInt64, writes: Bool = true) -> UInt64 {
         var measured: UInt64 = 0
         for _ in 0..<seconds {
             now += 1000
-            let writes = pace.needsWrites
-            let probe = DiskPace.Probe(
-                endedAt: now, microseconds: 1000 * (writes ? write : emptySync), hasWritten: writes)
+            let probe = DiskPace.Probe(endedAt: now, microseconds: 1000 * sync, hasWritten: writes)
             measured = pace.measure(adding: [probe], now: now)
         }
         return measured / 1000
     }
 
-    @Test mutating func `an idle member keeps a disk slow until writes are fast, and then writes no more`() {
+    @Test mutating func `an idle member keeps a disk slow until writes are fast`() {
         for _ in 0..<30 { pace.noteSync(nanoseconds: 150_000_000) }
-        #expect(idle(seconds: 60, write: 150, emptySync: 0) == 150)
-        #expect(idle(seconds: 5, write: 2, emptySync: 0) == 2)
-        #expect(!pace.needsWrites)
+        #expect(idle(seconds: 60, sync: 0, writes: false) == 150)
+        #expect(idle(seconds: 60, sync: 150) == 150)
+        #expect(idle(seconds: 5, sync: 2) == 2)
     }
 
     @Test mutating func `an idle member finds slow syncs, but not a single one`() {
-        #expect(idle(seconds: 1, write: 0, emptySync: 900) == 0)
-        #expect(idle(seconds: 2, write: 1, emptySync: 1) == 1)
-        #expect(idle(seconds: 6, write: 150, emptySync: 150) == 150)
-        #expect(idle(seconds: 6, write: 1, emptySync: 1) == 1)
+        #expect(idle(seconds: 1, sync: 900) == 0)
+        #expect(idle(seconds: 2, sync: 1) == 1)
+        #expect(idle(seconds: 6, sync: 150) == 150)
+        #expect(idle(seconds: 6, sync: 1) == 1)
     }
 }

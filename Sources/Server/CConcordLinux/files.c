@@ -218,6 +218,15 @@ int64_t concord_free_bytes(int directory) {
     return __builtin_mul_overflow(unit, status.f_bavail, &bytes) || bytes > INT64_MAX ? INT64_MAX : (int64_t)bytes;
 }
 
+int64_t concord_free_inodes(int directory) {
+    struct statfs status;
+    if (fstatfs(directory, &status) < 0) return -errno;
+    // btrfs, for one, has no fixed number.
+    return status.f_files == 0 || status.f_ffree > INT64_MAX ? INT64_MAX : (int64_t)status.f_ffree;
+}
+
+int concord_check_writable(const char *path) { return answer(faccessat(AT_FDCWD, path, W_OK, AT_EACCESS)); }
+
 int64_t concord_allocated_bytes(int directory, const char *name) {
     struct stat status;
     return fstatat(directory, name, &status, AT_SYMLINK_NOFOLLOW) < 0 ? -errno : (int64_t)status.st_blocks * 512;

@@ -75,6 +75,15 @@ int concord_listen(const uint8_t *address, int length, int backlog) {
     return descriptor;
 }
 
+int concord_try_bind(const uint8_t *address, int length) {
+    struct sockaddr_storage storage;
+    int descriptor = stream_socket(address), one = 1;
+    if (descriptor < 0) return descriptor;
+    memcpy(&storage, address, (size_t)length);
+    setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one);
+    return close_with(descriptor, bind(descriptor, (struct sockaddr *)&storage, (socklen_t)length) < 0 ? errno : 0);
+}
+
 int concord_accept(int listener) {
     int descriptor;
     do descriptor = accept4(listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);

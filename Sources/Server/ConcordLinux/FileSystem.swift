@@ -17,6 +17,10 @@ package enum CopyOnWriteFileSystem: String, Sendable {
 }
 
 extension Directory {
+    package func freeInodes() throws(SystemError) -> Int {
+        try checked(concord_free_inodes(descriptor.number), "count the inodes of \(path)")
+    }
+
     package func freeBytes() throws(SystemError) -> UInt64 {
         UInt64(try checked(concord_free_bytes(descriptor.number), "get the free space of \(path)"))
     }

@@ -75,6 +75,18 @@ package struct Directory: ~Copyable, Sendable {
     /// Whether its owner and mode keep this user from reading or writing the file or directory at `path`.
     package static func isDenied(_ path: String) -> Bool { unsafe concord_is_denied(path) != 0 }
 
+    /// Throws unless this process may write the file at `path`, or create it. It changes nothing.
+    package static func checkWritable(_ path: String) throws(SystemError) {
+        do throws(SystemError) {
+            // Safe: the string outlives the call.
+            _ = try checked(unsafe concord_check_writable(path), "write \(path)")
+        } catch {
+            guard error.isNotFound else { throw error }
+            // Safe: the string outlives the call.
+            _ = try checked(unsafe concord_check_writable(parent(of: path[...])), "create \(path)")
+        }
+    }
+
     package func remove(_ name: String) throws(SystemError) {
         _ = try checked(unsafe concord_unlink_at(descriptor.number, name), "remove \(path)/\(name)")
     }

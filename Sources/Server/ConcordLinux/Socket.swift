@@ -14,6 +14,15 @@ package struct ListeningSocket: ~Copyable, Sendable {
         descriptor = Descriptor(owning: try checked(result, "listen on \(name)"))
     }
 
+    /// Throws what a listener would meet at `address`. No client can connect meanwhile.
+    package static func tryBinding(_ address: SocketAddress, name: String) throws(SystemError) {
+        // Safe: the buffer outlives the call and its length is passed with it.
+        let result = unsafe address.bytes.withUnsafeBufferPointer {
+            unsafe concord_try_bind($0.baseAddress, Int32($0.count))
+        }
+        _ = try checked(result, "listen on \(name)")
+    }
+
     /// Returns the bound port, which the kernel chooses if port 0 was requested.
     package func localPort() throws(SystemError) -> UInt16 {
         UInt16(truncatingIfNeeded: try checked(concord_local_port(descriptor.number), "get the local port"))

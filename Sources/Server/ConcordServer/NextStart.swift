@@ -34,12 +34,13 @@ package struct NextStart: Sendable {
         started = try? environment()
     }
 
+    /// Whether the settings come from a file that can be read again. A pipe will have new contents, and opening it
+    /// again could block for ever.
+    var hasFile: Bool { settingsFile ?? unitFile != nil && settingsFile.map(Descriptor.isSpecialFile) != true }
+
     /// Throws what the next start would refuse.
     package func settings() throws(UsageError) -> Settings {
-        // A pipe will have new contents, and opening it again could block for ever.
-        guard settingsFile ?? unitFile != nil, settingsFile.map(Descriptor.isSpecialFile) != true else {
-            return .unchanged
-        }
+        guard hasFile else { return .unchanged }
         if let obstacleToReading { return .unknown(obstacleToReading) }
         let next = try environment()
         guard next != started else { return .unchanged }

@@ -2,68 +2,127 @@ internal import ConcordCommandLine
 internal import ConcordDrivers
 internal import ConcordGateway
 internal import ConcordLinux
+internal import ConcordRaft
 internal import ConcordReplica
+internal import ConcordStorage
 
-/// Reads the files that the next start of a running member would need. It does not verify the data.
+/// Tries the files and addresses that the next start of a running member would need. It does not verify the data.
 struct RestartCheck: Sendable {
+    private let present: ServerConfiguration
     private let name: String
+    private let id: MemberID
     private let tls: ServerTLS
-    private let dataDirectory: String
-    private let secretFile: String?
-    private let nextStart: NextStart?
+    /// The TCP ports that this process holds, and that its end would free.
+    private let ownPorts: [UInt16]
 
-    init(_ configuration: ServerConfiguration, name: String, tls: ServerTLS) {
-        self.name = name
+    init(_ configuration: ServerConfiguration, _ record: MemberRecord, tls: ServerTLS, ownPorts: [UInt16]) {
+        present = configuration
+        name = record.name
+        id = record.id
         self.tls = tls
-        dataDirectory = configuration.dataDirectory
-        secretFile = configuration.secretFile
-        nextStart = configuration.nextStart
+        self.ownPorts = ownPorts
     }
 
     /// Returns why a start would fail, or why that cannot be told.
     func findFault() -> MemberFault? {
-        var obstacle: String?
+        var reason: String?
         do throws(UsageError) {
-            switch try nextStart?.settings() ?? .unchanged {
-            case .unchanged: obstacle = try obstacleOfPresentSettings()
-            case .changed(let next): obstacle = RestartCheck.obstacle(of: next)
-            case .unknown(let reason):
-                obstacle = try obstacleOfPresentSettings()
-                if obstacle == nil { return .settingsUnexamined(of: name, because: reason) }
+            switch try present.nextStart?.settings() ?? .unchanged {
+            case .unchanged: reason = try obstacleOfPresentSettings(areAll: present.nextStart?.hasFile == true)
+            case .changed(let next): reason = obstacle(of: next)
+            case .unknown(let cause):
+                reason = try obstacleOfPresentSettings(areAll: false)
+                if reason == nil { return .settingsUnexamined(of: name, because: cause) }
             }
         } catch {
-            obstacle = error.message
+            reason = error.message
         }
-        return obstacle.map { .cannotRestart(name, because: $0) }
+        return reason.map { .cannotRestart(name, because: $0) }
     }
 
     /// This leaves out the previous secret and the join token, which are removed before a restart.
-    private func obstacleOfPresentSettings() throws(UsageError) -> String? {
+    /// - Parameter areAll: false if the next start may get settings that this process cannot see.
+    private func obstacleOfPresentSettings(areAll: Bool) throws(UsageError) -> String? {
+        // Opening a pipe again could block for ever.
         do throws(SystemError) {
             try tls.checkFiles()
+            for path in present.loginFiles where !Descriptor.isSpecialFile(path) { _ = try Descriptor.reading(path) }
         } catch {
             return "\(error)"
         }
-        // Opening a pipe again could block for ever.
-        if let path = secretFile, !Descriptor.isSpecialFile(path) { _ = try ServerFlags.secret(inFile: path) }
-        return RestartCheck.obstacle(inData: dataDirectory)
+        if let path = present.secretFile, !Descriptor.isSpecialFile(path) {
+            let secret = try ServerFlags.secret(inFile: path)
+            if areAll, let reason = obstacle(ofSecrets: [secret, present.previousSecret]) { return reason }
+        }
+        return obstacleOnMachine(to: present)
     }
 
-    private static func obstacle(of next: ServerConfiguration) -> String? {
+    private func obstacle(of next: ServerConfiguration) -> String? {
         do throws(SystemError) {
             _ = try ServerFlags.loadCertificates(of: next)
         } catch {
             return "\(error)"
         }
-        return obstacle(inData: next.dataDirectory)
+        return obstacleOnMachine(to: next) ?? obstacleOfIdentity(in: next)
+            ?? obstacle(ofSecrets: [next.secret, next.previousSecret])
     }
 
-    private static func obstacle(inData directory: String) -> String? {
+    private func obstacle(ofSecrets next: [[UInt8]?]) -> String? {
+        let isKnown = next.contains { $0 != nil && ($0 == present.secret || $0 == present.previousSecret) }
+        guard !isKnown, !present.secret.isEmpty else { return nil }
+        return "its cluster secret has changed, and without --previous-cluster-secret-file, members with the old one "
+            + "would refuse it"
+    }
+
+    private func obstacleOfIdentity(in next: ServerConfiguration) -> String? {
+        guard let record = (try? MemberStore.open(ReadOnlyDisk(path: next.dataDirectory)))?.record, record.id == id
+        else {
+            // `DirectoryWatch` reports the loss of the present directory.
+            return next.dataDirectory == present.dataDirectory ? nil : "\(next.dataDirectory) does not hold its data"
+        }
         do throws(StartFailure) {
-            try Server.checkPermissions(in: directory)
+            try Server.checkCluster(of: record, against: next)
             return nil
         } catch {
             return error.reason
+        }
+    }
+
+    private func obstacleOnMachine(to next: ServerConfiguration) -> String? {
+        do throws(StartFailure) {
+            try Server.checkPermissions(in: next.dataDirectory)
+        } catch {
+            return error.reason
+        }
+        do throws(SystemError) {
+            try next.tryAddresses { !ownPorts.contains($0) }
+            if let path = next.access.auditLog { try Directory.checkWritable(path) }
+            if let path = next.access.adminSocket, !path.hasPrefix(next.dataDirectory + "/") {
+                try Directory.checkWritable(path)
+            }
+            return nil
+        } catch {
+            return "\(error)"
+        }
+    }
+}
+
+extension ServerConfiguration {
+    /// Throws what a start would meet at its TCP listeners, without listening.
+    /// - Parameter triesPort: whether to try this port too, and not only the IP address.
+    func tryAddresses(triesPort: (UInt16) -> Bool) throws(SystemError) {
+        for case (_, let address?) in listeners {
+            do throws(SystemError) {
+                let target = try Server.literal(address, port: address.port)
+                if triesPort(address.port) {
+                    try ListeningSocket.tryBinding(target, name: "\(address)")
+                } else if try !target.isOfThisMachine() {
+                    throw SystemError(operation: "listen on \(address)", text: "this machine has no such address")
+                }
+            } catch {
+                // A new process has its own descriptors.
+                if !error.isDescriptorShortage { throw error }
+            }
         }
     }
 }

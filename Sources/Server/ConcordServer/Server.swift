@@ -165,8 +165,8 @@ package enum Server {
         let snapshotDisk = try openDisk(configuration.dataDirectory)
         return try system { () throws(SystemError) in
             let watch = try DirectoryWatch(helperDisk, waking: poller.wakeup)
-            let restart = RestartCheck(configuration, name: record.name, tls: tls)
-            let selfCheck = try SelfCheck(lock: lock) { restart.findFault() }
+            let selfCheck = try selfCheck(
+                configuration, record, lock: lock, tls: tls, ownPorts: ingress.portNumbers + [peerListener.port])
             return ServerLoop.Components(
                 poller: poller, log: log, tls: tls,
                 storage: try StorageThread(
@@ -191,6 +191,17 @@ package enum Server {
                 join: try joinThread(configuration, identity, tls, waking: poller.wakeup, log: log),
                 isRenamedJoiner: joins && !configuration.isNameDefault && configuration.name != record.name,
                 member: member)
+        }
+    }
+
+    private static func selfCheck(
+        _ configuration: ServerConfiguration, _ record: MemberRecord, lock: DirectoryLock, tls: ServerTLS,
+        ownPorts: [UInt16]
+    ) throws(SystemError) -> SelfCheck {
+        let restart = RestartCheck(configuration, record, tls: tls, ownPorts: ownPorts)
+        return try SelfCheck(lock: lock) { [name = record.name] in
+            let inodes = (try? Directory(configuration.dataDirectory).freeInodes()) ?? .max
+            return [restart.findFault(), .inodesLow(at: name, free: inodes)].compactMap { $0 }
         }
     }
 

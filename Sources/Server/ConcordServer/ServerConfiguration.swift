@@ -57,6 +57,8 @@ package struct ServerConfiguration: Sendable {
     var unknownVariables: [UnknownVariable] = []
     /// The path of `--cluster-secret-file`, which the next start reads again.
     var secretFile: String?
+    /// The files with which ZooKeeper's clients log in, and without which no member starts.
+    var loginFiles: [String] = []
     var nextStart: NextStart?
     package var minimumLogLevel: LogLevel
 
@@ -160,14 +162,17 @@ package struct ServerConfiguration: Sendable {
         return clusterListError()
     }
 
-    private func sharedPortError() -> String? {
-        let all: [(String, Address?)] = [
+    var listeners: [(flag: String, address: Address?)] {
+        [
             ("--listen", listen), ("--peer-listen", peerListen), ("--dns-listen", dns?.address),
             ("--consul-listen", consulListen), ("--zookeeper-listen", zooKeeper?.address),
             ("--zookeeper-plain-listen", zooKeeper?.plainAddress),
         ]
+    }
+
+    private func sharedPortError() -> String? {
         var earlier: [(flag: String, address: Address)] = []
-        for case (let flag, let address?) in all where address.port != 0 {
+        for case (let flag, let address?) in listeners where address.port != 0 {
             for other in earlier where other.address.port == address.port {
                 // 0.0.0.0 leaves the addresses of IPv6 free.
                 func covers(_ one: Address, _ another: Address) -> Bool {

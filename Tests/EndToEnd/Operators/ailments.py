@@ -100,7 +100,6 @@ def main(options: Namespace) -> None:
     # The cluster is idle when each of these two is cured.
     patient.suffer(slow_disk, "disk_slow")
     patient.suffer(slowly_written, "disk_slow")
-    until(lambda: not any(Path(f"{one.name}/lock").read_bytes() for one in patient.members), "empty lock files")
     patient.suffer(wrong_key, "cannot_restart")
     patient.suffer(no_descriptors, "accept_failed")
     patient.suffer(lost_audit_lines, "audit_log_failed")

@@ -2,6 +2,7 @@
 import os
 import shutil
 import signal
+import socket
 import tempfile
 import time
 from argparse import Namespace
@@ -10,12 +11,13 @@ from contextlib import chdir
 from pathlib import Path
 
 from advice import command, curing, doctor_of
-from launcher import Member, Process, check, cluster, concord, free_port, run, start_all, until, urls
+from launcher import PROGRAMS, Member, Process, check, cluster, concord, free_port, run, start_all, until, urls
 from support import CALM, MEBIBYTE, gauge, on_small_disk
 
 
 def main(_: Namespace) -> None:
-    scenes: list[Callable[[], None]] = [forming, settings, unit_file, access, limits, memory, full_disk, jobs]
+    scenes: list[Callable[[], None]] = [forming, settings, unit_file, next_start, access, limits, memory, full_disk,
+                                        inodes, jobs]
     for scene in scenes:
         with chdir(tempfile.mkdtemp(dir=".")):
             scene()
@@ -129,6 +131,42 @@ def unit_file() -> None:
         file.chmod(0o644)
 
 
+def next_start() -> None:
+    """Settings that are valid, but with which this member could not come back on this machine."""
+    port, file, users = free_port(), Path("concord.env"), Path("users.jaas")
+    users.write_text('Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_ann="password"; };')
+    good = "".join(f"CONCORD_{line}\n" for line in [
+        "DATA=data", f"CLUSTER_SECRET_FILE={write_secret('secret')}", f"ZOOKEEPER_LISTEN=127.0.0.1:{port}",
+        f"ZOOKEEPER_SASL_FILE={users}"])
+    file.write_text(good)
+    member = Member()
+    Process("a", [PROGRAMS / "concordd", "serve", "--config", file, "--listen", f"127.0.0.1:{member.port}",
+                  "--peer-listen", member.peer])
+    doctor = doctor_of([member])
+    until(doctor, "the member answers")
+    # The member's own port will be free, and its peers know the previous secret.
+    sound = (f"{good}CONCORD_ZOOKEEPER_LISTEN=127.0.0.1:{free_port()}\nCONCORD_CONSUL_LISTEN=127.0.0.1:{port}\n"
+             f"CONCORD_CLUSTER_SECRET_FILE={write_secret('new')}\nCONCORD_PREVIOUS_CLUSTER_SECRET_FILE=secret\n"
+             "CONCORD_AUDIT_LOG=audit.log\nCONCORD_DATA=./data/\n")
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        for line, words in [("ALLOW_UNAUTHENTICATED=true\nCONCORD_DNS_LISTEN=10.9.9.9:8600", "listen on 10.9.9.9"),
+                            (f"CONSUL_LISTEN=127.0.0.1:{taken.getsockname()[1]}", "already in use"),
+                            ("AUDIT_LOG=missing/log", "missing/log"), ("ADMIN_SOCKET=missing/sock", "missing/sock"),
+                            ("DATA=other", "does not hold its data"), (f"CLUSTER_ID={1:032}", "belongs to cluster"),
+                            ("CLUSTER_SECRET_FILE=new", "secret has changed")]:
+            file.write_text(f"{good}CONCORD_{line}\n")
+            with curing(doctor, "cannot_restart", words):
+                file.write_text(sound)
+    check(not Path("audit.log").exists() and not Path("other").exists(), "the check has created a file")
+    file.write_text(good)
+    shutil.copy("new", "secret")
+    with curing(doctor, "cannot_restart", "secret has changed"):
+        write_secret("secret")
+    moved = users.rename("moved")
+    with curing(doctor, "cannot_restart", str(users)):
+        moved.rename(users)
+
+
 def access() -> None:
     run("ip", "address", "add", "10.9.0.1/32", "dev", "lo")
     flags = ["--allow-unauthenticated", "--cluster-secret-file", write_secret("secret")]
@@ -142,6 +180,10 @@ def access() -> None:
     with curing(doctor, "plaintext", "--tls-dir"):
         member.tls_directory = certificates
         restart(member)
+    secure = ["--zookeeper-listen", f"10.9.0.1:{free_port()}"]
+    restart(member, *secure, "--zookeeper-plain-listen", f"10.9.0.1:{free_port()}")
+    with curing(doctor, "plaintext", "--zookeeper-plain-listen"):
+        restart(member, *secure)
 
 
 def limits() -> None:
@@ -150,6 +192,7 @@ def limits() -> None:
     member.put("/a&b/value", bytes(900_000))
     member.concord("quota", "set", "/a&b/", "--bytes", "1MiB")
     with curing(doctor, "quota_full", "concord du '/a&b/'", "concord quota set"):
+        check("/a&b/value" in member.concord("du", "/a&b/"), "du does not show the prefix")
         member.concord("quota", "set", "/a&b/", "--bytes", "2MiB")
     member.concord("settings", "state_bytes_max", "1MiB")
     with curing(doctor, "state_full", "/a&b/value has") as advice:
@@ -190,6 +233,17 @@ def full_disk() -> None:
     with curing(doctor, "disk_full", "Remove other programs' files"):
         Path("a.disk/filler").unlink()
     until(lambda: member.ask("PUT", "/v1/kv/blob", bytes(MEBIBYTE)).status < 300, "a write succeeds again")
+
+
+def inodes() -> None:
+    member = Member()
+    on_small_disk(member, 400)
+    run("mount", "-o", "remount,nr_inodes=200", "a.disk")
+    doctor = doctor_of([member.start().ready(6)])
+    for number in range(150):
+        Path(f"a.disk/others/{number}").mkdir(parents=True)
+    with curing(doctor, "inodes_low", "Remove other programs' files"):
+        shutil.rmtree("a.disk/others")
 
 
 def jobs() -> None:

@@ -126,7 +126,8 @@ package struct Diagnosis {
         if state.isAccessEnabled, !plain.isEmpty {
             add(
                 "plaintext", .notice, "Tokens can cross the network unencrypted to \(plain.joined(separator: ", ")).",
-                advice: "Unless a proxy adds TLS, give the members --tls-dir: docs/reference/security.md.")
+                advice: "Unless a proxy adds TLS, give the members --tls-dir, and neither --tls-mode optional nor "
+                    + "--zookeeper-plain-listen: docs/reference/security.md.")
         }
         let end = status.clusterClock + DiagnosisLimits.expiryMilliseconds
         for token in state.access.tokens(expiringBefore: end, limit: namesTokens ? DiagnosisLimits.subjectsMax : 1) {
@@ -244,7 +245,9 @@ package enum DiagnosisLimits {
     static let subjectsMax = 10
     /// A disk needs this beside twice the state and its history, for the log until the next snapshot.
     static let diskFreeBytesMin: UInt64 = 128 << 20
-    package static let slowSyncMicroseconds: UInt64 = 50_000
+    /// Enough for the segments of a gibibyte of log.
+    static let freeInodesMin = 64
+    static let slowSyncMicroseconds: UInt64 = 50_000
     /// A watcher that is away for longer than a full history lasts must read everything again.
     static let historyMillisecondsMin: UInt64 = 60_000
 }

@@ -99,11 +99,19 @@ extension MemberFault {
             advice: "Wait if it is catching up. Otherwise check its disk and its link to the leader.")
     }
 
+    package static func inodesLow(at name: String, free: Int) -> MemberFault? {
+        guard free < DiagnosisLimits.freeInodesMin else { return nil }
+        return MemberFault(
+            "inodes_low", .warning, subject: name,
+            "The disk of \(name) has \(free) inodes left, and each log segment and snapshot needs one.",
+            advice: "Remove other programs' files, but none in its --data. 'df -i' counts them.")
+    }
+
     package static func cannotRestart(_ name: String, because reason: String) -> MemberFault {
         MemberFault(
             "cannot_restart", .warning, subject: name,
             "\(name) could not start again with its present files: \(reason).",
-            advice: "Correct that before it stops. 'concordd serve --check' with its settings tests the files.")
+            advice: "Correct that before it stops. The member looks again every second.")
     }
 
     /// A few machines of a large fleet are always down. If half of them are, the cause is probably a common one.

@@ -34,6 +34,8 @@ int concord_poll_writable(int descriptor, int timeout_ms);
 // Writes up to `capacity` addresses of 128 bytes each. Returns their count, or -(10000 + |EAI code|).
 int concord_resolve(const char *host, uint16_t port, int numeric_only, uint8_t *addresses, int capacity);
 int concord_listen(const uint8_t *address, int length, int backlog);
+// Binds a TCP socket as a listener would, and closes it.
+int concord_try_bind(const uint8_t *address, int length);
 int concord_listen_local(int directory, const char *name);
 int concord_connect_local(int directory, const char *name);
 int concord_accept(int listener);
@@ -103,6 +105,8 @@ int concord_lock(int descriptor);
 int concord_copying_file_system(int directory);
 // The bytes that an ordinary user can still write to the directory's file system.
 int64_t concord_free_bytes(int directory);
+int64_t concord_free_inodes(int directory);
+int concord_check_writable(const char *path);
 int64_t concord_allocated_bytes(int directory, const char *name);
 // Disables btrfs copy-on-write for files created in the directory from now on.
 int concord_disable_copy_on_write(int directory);

@@ -1,5 +1,3 @@
-internal import ConcordGateway
-
 /// How long the disk takes to store a write. The log's syncs tell that, and those of `SelfCheck` while the log is idle.
 package struct DiskPace {
     package struct Probe: Sendable {
@@ -19,9 +17,6 @@ package struct DiskPace {
     private var probes: [Probe] = []
 
     package init() {}
-
-    /// Whether writes were slow, so that only other writes can show a cure.
-    package var needsWrites: Bool { writeMicroseconds >= DiagnosisLimits.slowSyncMicroseconds }
 
     package mutating func noteSync(nanoseconds: UInt64) {
         writeMicroseconds = (7 * writeMicroseconds + nanoseconds / 1000) / 8

@@ -7,7 +7,7 @@ internal import Synchronization
 package final class SelfCheck: Sendable {
     private struct Outcome {
         var beganAt: UInt64
-        var restartFault: MemberFault?
+        var faults: [MemberFault] = []
     }
 
     private let outcome: Mutex<Outcome>
@@ -16,10 +16,9 @@ package final class SelfCheck: Sendable {
     /// When the last successful sync of the log began.
     private let syncedAt = Atomic<UInt64>(0)
     private let probes = Mutex<[DiskPace.Probe]>([])
-    private let needsWrites = Atomic(false)
 
-    /// - Parameter findFault: returns what would keep the member from starting. It may read files.
-    package init(lock: DirectoryLock, findFault: @escaping @Sendable () -> MemberFault?) throws(SystemError) {
+    /// - Parameter findFaults: returns the faults that only a look at the files shows.
+    package init(lock: DirectoryLock, findFaults: @escaping @Sendable () -> [MemberFault]) throws(SystemError) {
         outcome = Mutex(Outcome(beganAt: SystemClock.monotonicMilliseconds()))
         // It is never signalled, and only used to sleep.
         let pause = try Wakeup()
@@ -27,23 +26,28 @@ package final class SelfCheck: Sendable {
             while true {
                 _ = pause.wait(milliseconds: ServerLimits.vitalsMilliseconds)
                 let began = SystemClock.monotonicMilliseconds()
-                let fault = findFault()
+                let faults = findFaults()
                 let synced = syncedAt.load(ordering: .relaxed)
                 // An idle member would learn of a hung disk only when it is needed for a vote.
                 let isBusy = began < synced + ServerLimits.recentSyncMilliseconds
                 guard isBusy || probe(lock) else { continue }
-                outcome.withLock { $0 = Outcome(beganAt: isBusy ? min(began, synced) : began, restartFault: fault) }
+                outcome.withLock { $0 = Outcome(beganAt: isBusy ? min(began, synced) : began, faults: faults) }
             }
         }
     }
 
-    /// Syncs the lock file. To spare the device, that has a byte to store only while the disk is taken for slow.
+    /// Stores a byte in the lock file. A sync alone succeeds on a frozen file system, and may never reach the device.
     /// - Returns: whether the disk has answered.
     private func probe(_ lock: DirectoryLock) -> Bool {
-        let writes = needsWrites.load(ordering: .relaxed)
-        if !writes, (try? lock.file.size()) != 0 { try? lock.file.truncate(to: 0) }
         let began = SystemClock.monotonicNanoseconds()
-        let hasWritten = writes && (try? lock.file.write([0], at: 0)) != nil
+        var hasWritten = true
+        do throws(SystemError) {
+            try lock.file.write([0], at: 0)
+        } catch {
+            // A full disk has a finding of its own.
+            guard error.isFull else { return false }
+            hasWritten = false
+        }
         guard (try? lock.file.synchronizeData()) != nil else { return false }
         let ended = SystemClock.monotonicNanoseconds()
         let probe = DiskPace.Probe(
@@ -54,12 +58,10 @@ package final class SelfCheck: Sendable {
 
     /// Gives `pace` the latest probes, and returns the time of a write in microseconds.
     package func measure(_ pace: inout DiskPace, now: UInt64) -> UInt64 {
-        let microseconds = pace.measure(adding: probes.withLock { exchange(&$0, with: []) }, now: now)
-        needsWrites.store(pace.needsWrites, ordering: .relaxed)
-        return microseconds
+        pace.measure(adding: probes.withLock { exchange(&$0, with: []) }, now: now)
     }
 
-    package var restartFault: MemberFault? { outcome.withLock { $0.restartFault } }
+    package var faults: [MemberFault] { outcome.withLock { $0.faults } }
 
     /// For how long the disk has not been seen to answer.
     package func age(now: UInt64) -> UInt64 {

@@ -148,6 +148,12 @@ extension ServerFlags {
             StandardStream.error.write("concordd serve: \(error.reason): \(error.advice)\n")
             return error.exit
         }
+        do throws(SystemError) {
+            try configuration.tryAddresses { _ in false }
+        } catch {
+            // The settings may be meant for another machine. concord-member looks for these words.
+            StandardStream.error.write("a start would fail on this machine: \(error)\n")
+        }
         for variable in configuration.unknownVariables {
             StandardStream.error.write("\(variable.name) has no effect; did you mean \(variable.nearest)?\n")
         }

@@ -43,7 +43,7 @@ final class FaultKeeper {
             gateway.member.isHealthy || gateway.member.isDiverged || !replica.isVoter ? 0 : unreadyRounds + 1
 
         var faults = hungRounds > 1 ? [MemberFault.diskHangs(at: name, milliseconds: age)] : []
-        if let fault = check.restartFault { faults.append(fault) }
+        faults += check.faults
         if let percent = stalls.limpingPercent(now: now) { faults.append(.limps(name, percent: percent)) }
         if unreadyRounds >= ServerLimits.unreadyRoundsMin, let reason = gateway.member.unreadyReason {
             faults.append(.unready(name, because: reason))

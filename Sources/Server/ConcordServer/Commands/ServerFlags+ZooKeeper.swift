@@ -72,6 +72,7 @@ extension ServerFlags {
         }
         let main = try address(listen, of: "--zookeeper-listen")
         configuration.zooKeeper = (main, settings, plain)
+        configuration.loginFiles = [arguments[saslFile], arguments[keytab]].compactMap { $0 }
     }
 
     private static func kerberos(from arguments: ParsedArguments) throws(UsageError) -> KerberosSettings? {

@@ -65,6 +65,21 @@ write_endpoints() {
     sed -i "s|^export CONCORD_ENDPOINTS=.*|export CONCORD_ENDPOINTS='$(endpoints $(members))'|" admin.env
 }
 
+# A running member takes a new certificate at once, so a wrong one would lock its clients out.
+check_certificate() { # member
+    local file=pki/members/$1/server.crt flags=() said
+    command -v openssl >/dev/null && [ -e "$file" ] && [ -z "$(setting "$1" CONCORD_TLS_CERT)" ] || return 0
+    # An advertised URL may lead to a proxy with a certificate of its own.
+    [ -n "$(setting "$1" CONCORD_ADVERTISE_CLIENT)" ] ||
+        flags=(-verify_ip "$(setting "$1" CONCORD_LISTEN | sed 's/:[0-9]*$//; s/[][]//g')")
+    said=$(openssl verify -partial_chain -CAfile pki/ca.crt -untrusted "$file" "${flags[@]}" "$file" 2>&1) ||
+        fail "clients would refuse $file, so $1 got nothing. Issue it again with 'concord tls member':"$'\n'"$said"
+}
+
+warn_of_backups() { # member, advice...
+    ! grep -sqxFe "$1" backup.machine || echo "concord-deploy: $1 has been taking the nightly backups. ${*:2}" >&2
+}
+
 new_secret() {
     od -An -v -N32 -tx1 /dev/urandom | tr -d ' \n' >cluster.secret.new
     sync cluster.secret.new
@@ -105,7 +120,9 @@ set_variables() {
     known=$(concordd help serve)
     for assignment; do
         [[ $assignment =~ ^CONCORD_[A-Z_]+=[^[:cntrl:]]*$ ]] || fail "'$assignment' is not CONCORD_VARIABLE=VALUE"
-        grep -qw "${assignment%%=*}" <<<"$known" || fail "${assignment%%=*} is no setting: see 'concordd help serve'"
+        # A misspelt variable that is in a file can be removed.
+        [ -z "${assignment#*=}" ] && grep -q "^$assignment" ./*.env || grep -qw "${assignment%%=*}" <<<"$known" ||
+            fail "${assignment%%=*} is no setting: see 'concordd help serve'"
         [[ ! ${assignment%%=*} =~ ^CONCORD_(NAME|LISTEN|PEER_LISTEN|CLUSTER_SECRET)$ ]] ||
             fail "${assignment%%=*} cannot be set for all members"
     done

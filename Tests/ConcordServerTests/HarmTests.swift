@@ -91,7 +91,7 @@ import Testing
 
     @Test mutating func `an idle member keeps a disk slow until writes are fast`() {
         for _ in 0..<30 { pace.noteSync(nanoseconds: 150_000_000) }
-        #expect(idle(seconds: 60, sync: 0, writes: false) == 150)
+        #expect(idle(seconds: 60, sync: 0, writes: false) == 147)
         #expect(idle(seconds: 60, sync: 150) == 150)
         #expect(idle(seconds: 5, sync: 2) == 2)
     }

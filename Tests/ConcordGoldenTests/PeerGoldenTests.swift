@@ -176,7 +176,9 @@ import Testing
         (
             "candidacy",
             .candidacy(
-                Candidacy(isAble: true, reachedCount: 2, quorumMilliseconds: 3, starvedMilliseconds: 4), sentAt: 5)
+                Candidacy(
+                    isAble: true, isStopping: false, reachedCount: 2, quorumMilliseconds: 3, starvedMilliseconds: 4),
+                sentAt: 5)
         ),
         ("candidacy echo", .candidacyEcho(sentAt: 5)),
     ]

@@ -98,6 +98,24 @@ import Testing
         #expect(cluster.members.map(\.halt) == [nil, nil, nil, .observerTooSmall(neededBytes: needed), nil])
     }
 
+    @Test(arguments: [true, false]) func `an observer that has just died, or has a full disk, gets no vote`(
+        isDead: Bool
+    ) {
+        let cluster = cluster()
+        cluster.members[3].inputs.append(.diskSpace(isFull: !isDead))
+        cluster.run(1000)
+        cluster.unreachable = isDead ? [3] : []
+        cluster.assign(voters: [3])
+        #expect(cluster.roles[3] == .observer)
+    }
+
+    @Test func `a configuration has only the roles that older builds can read`() {
+        let configuration = Configuration(members: [.init(id: MemberID(1), name: "d", peerAddress: "", role: .observer)]
+        )
+        #expect(configuration.payload.suffix(11) == [2, 2, 0, 0, 0, 0x7E, 0x64, 0, 0, 0, 0])
+        #expect(Configuration(payload: configuration.payload) == configuration)
+    }
+
     @Test func `roles and priorities are refused below their feature level`() {
         let cluster = SiteCluster(places: [0, 0, 0], level: 5)
         let last = cluster.lastIndex

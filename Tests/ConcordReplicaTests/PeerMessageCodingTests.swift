@@ -26,7 +26,9 @@ import Testing
         .stateReport(StateReport(points: [], isStateDiverged: true)),
         .snapshotRequest(from: LogIndex(900)),
         .vitals(Vitals()),
-        .candidacy(Candidacy(isAble: true, reachedCount: 2, quorumMilliseconds: 60, starvedMilliseconds: 0), sentAt: 7),
+        .candidacy(
+            Candidacy(isAble: true, isStopping: false, reachedCount: 2, quorumMilliseconds: 60, starvedMilliseconds: 0),
+            sentAt: 7),
         .candidacyEcho(sentAt: 7),
         .health(
             HealthReport(

@@ -101,6 +101,18 @@ import Testing
         }
     }
 
+    @Test func `a planned stop is no failure`() {
+        let cluster = SiteCluster(places: [0, 0, 0])
+        cluster.assign(priorities: [100])
+        for _ in 0..<4 {
+            cluster.members[0].inputs += [.endWaits, .leaveOffice]
+            cluster.run(300)
+            cluster.restart(0)
+            cluster.run(6000)
+            #expect(cluster.leader == 0)
+        }
+    }
+
     @Test func `a transfer that fails is tried ever more rarely`() {
         let cluster = SiteCluster(places: [0, 0, 0])
         cluster.loses = { _, _, sent in

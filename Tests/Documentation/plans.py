@@ -114,7 +114,10 @@ DEPLOYMENT = {
     }, before="concord -e https://10.0.0.1:7400 get /greeting && lose_disk b && lose_disk c"),
     "docs/guides/sites.md": runbook({
         "add --observer": Rule(before="machine d 10.0.0.4"),
-        "demote d": Rule(after="concord-deploy restart d && concord-deploy remove d"),
+        "demote d": Rule(after="""concord-deploy restart d && concord member promote d -w &&
+            concord member demote b -w && concord snapshot save roles && concord-deploy clear --all &&
+            concord-deploy restore a roles && concord-deploy start &&
+            [[ $(concord member list) =~ \\ b\\ +observer.*c=0 ]] && concord-deploy remove b"""),
     }),
     "docs/guides/runbooks/standby.md": Plan({"restore d": NUMBERS}, follows=("docs/guides/deploy.md",), before="""
         machine d 10.0.0.4

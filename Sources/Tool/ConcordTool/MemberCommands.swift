@@ -127,7 +127,13 @@ extension Tool {
 
     /// Changes the member with this id, or with this name if the name is unique.
     private func changeMember(_ idOrName: String) async throws(ConcordError) -> ExitCode {
-        let members = try await client.cluster().members
+        let cluster = try await client.cluster()
+        let members = cluster.members
+        if parsed.command.last != "remove", members.contains(where: { $0.featureLevel ?? .max < 6 }),
+            cluster.featureLevel ?? 1 < 6
+        {
+            return fail("observers and priorities need feature level 6; 'concord member list' shows who is below it")
+        }
         let named = members.first { $0.id == idOrName }.map { [$0] } ?? members.filter { $0.name == idOrName }
         guard let one = named.first else {
             let known = members.map { "\($0.name) (\($0.id))" }.joined(separator: ", ")
@@ -165,10 +171,13 @@ extension Tool {
         }
         var progress = ProgressLine(isShown: console.errorIsTerminal)
         var members: [ClusterStatus.Member]
+        var rounds = 0
         while true {
             let cluster = try await client.cluster()
             members = cluster.members
             guard let change = cluster.change, change.number == number else { break }
+            rounds += 1
+            if rounds == 25, !console.errorIsTerminal { note("change \(number) waits for \(change.waitsFor)") }
             progress.show("change \(number) waits for \(Tool.sanitized(change.waitsFor))")
             do {
                 try await Task.sleep(for: .milliseconds(200))

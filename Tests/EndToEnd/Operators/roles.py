@@ -1,9 +1,11 @@
 """Observers join, change their roles and outgrow their memory, and members are replaced in one step."""
 import argparse
 import shutil
+import time
 from typing import Any
 
-from launcher import Member, check, until, urls
+from advice import curing
+from launcher import Member, check, free_port, until, urls
 from support import CALM, Cluster, equal, gauge
 
 
@@ -30,6 +32,10 @@ def replace(cluster: Cluster, old: Member, port: int | None) -> Member:
     equal([after.get(field) for field in kept], [before.get(field) for field in kept], "the successor's place")
     check(before["id"] not in cluster.type("member", "list"), "the old member is still listed")
     return new
+
+
+def write(cluster: Cluster, numbers: range) -> None:
+    equal(set(cluster.put_all((f"/large/{number}", bytes(1_000_000)) for number in numbers)), {201}, "the writes")
 
 
 def main(_: argparse.Namespace) -> None:
@@ -61,7 +67,22 @@ def main(_: argparse.Namespace) -> None:
 
     observer.stop()
     observer.start("--memory", "128MiB")
-    equal(set(cluster.put_all((f"/large/{number}", bytes(1_000_000)) for number in range(36))), {201}, "the writes")
-    equal(observer.process.wait(), 78, "the small observer's exit code")
-    observer.logged("observer_too_small")
-    equal(len(observer.start().value("/large/35")), 1_000_000, "the value at the larger observer")
+    with curing(cluster.findings, "observer_small", "as much memory as the voters"):
+        write(cluster, range(24))
+        cluster.type("member", "promote", "d")
+        time.sleep(1)
+        check("waits for d to have enough memory" in cluster.type("member", "list"), "the small observer votes")
+        cluster.type("member", "cancel")
+        write(cluster, range(24, 36))
+        equal(observer.process.wait(), 78, "the small observer's exit code")
+        observer.logged("observer_too_small")
+        equal(len(observer.start().value("/large/35")), 1_000_000, "the value at the larger observer")
+
+    # A successor that is reached only at its predecessor's address would fall silent after the change.
+    old = listed(cluster)["c"]["id"]
+    voter.stop()
+    shutil.rmtree("c")
+    lost = joiner(cluster, "c", "--replace", old, "--advertise-peer", f"127.0.0.1:{free_port()}", port=voter.port)
+    lost.launch()
+    until(lambda: "the leader does not reach this member" in lost.process.err, "the successor waits")
+    check(not lost.events("joined"), "the successor has a vote")

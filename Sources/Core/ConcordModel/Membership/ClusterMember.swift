@@ -1,6 +1,6 @@
 /// A member as recorded in the replicated state, according to the last applied configuration.
 package struct ClusterMember: Equatable, Sendable {
-    /// Raw values are stored on disk and match those in a Raft configuration.
+    /// Raw values are stored on disk and match those of `Configuration.Role`.
     package enum Role: UInt8, Sendable, CaseIterable {
         case voter = 1
         /// Receives the log but does not count towards a quorum.

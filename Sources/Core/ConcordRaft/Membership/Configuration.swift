@@ -97,8 +97,8 @@ package struct Configuration: Equatable, Sendable {
         writer.write(UInt32(members.count))
         for member in members {
             writer.write(member.id.rawValue)
-            writer.write(member.role.rawValue)
-            writer.writeString(member.name)
+            writer.write((member.role == .observer ? .learner : member.role).rawValue)
+            writer.writeString(member.role == .observer ? "\(Configuration.observerMark)\(member.name)" : member.name)
             writer.writeString(member.peerAddress)
         }
     }
@@ -110,8 +110,12 @@ package struct Configuration: Equatable, Sendable {
         var members: [Member] = []
         for _ in 0..<count {
             let id = MemberID(try reader.readUInt128())
-            guard let role = Role(rawValue: try reader.readUInt8()) else { throw .invalid }
-            let name = try reader.readString(limit: RaftLimits.memberTextBytesMax)
+            guard var role = Role(rawValue: try reader.readUInt8()), role != .observer else { throw .invalid }
+            var name = try reader.readString(limit: RaftLimits.memberTextBytesMax)
+            if role == .learner, name.first == Configuration.observerMark {
+                role = .observer
+                name.removeFirst()
+            }
             let address = try reader.readString(limit: RaftLimits.memberTextBytesMax)
             if let last = members.last, last.id >= id { throw .invalid }
             members.append(Member(id: id, name: name, peerAddress: address, role: role))
@@ -120,4 +124,7 @@ package struct Configuration: Equatable, Sendable {
     }
 
     private static let version: UInt8 = 1
+    /// An observer is encoded as a learner with this before its name, in which it cannot occur. An older build reads the
+    /// configurations in its log before it finds out that it is too old, and would crash on a new role.
+    private static let observerMark: Character = "~"
 }

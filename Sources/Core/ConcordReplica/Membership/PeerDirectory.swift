@@ -17,6 +17,8 @@ struct PeerDirectory: Sendable {
     private var configurationIndex: LogIndex?
     private(set) var members: [Configuration.Member] = []
     private var memberIDs: [MemberID] = []
+    /// When this member learned of each of them. No silence is longer than that.
+    private(set) var listedSince: [MemberID: UInt64] = [:]
     /// The clusters that the peers in `identities` declare, without duplicates.
     private var clusters: [ClusterID] = []
     private var nonMembers: [MemberID: NonMember] = [:]
@@ -60,6 +62,7 @@ struct PeerDirectory: Sendable {
         configurationIndex = index
         members = configuration.members
         memberIDs = members.map(\.id)
+        listedSince = Dictionary(uniqueKeysWithValues: memberIDs.map { ($0, listedSince[$0] ?? now) })
         for (id, address) in leaving {
             nonMembers[id] = NonMember(peerAddress: address, until: now + ReplicaLimits.nonMemberPeerMilliseconds)
         }

@@ -79,7 +79,8 @@ extension Replica {
         guard let change = state.members.change, let raft, let start = raft.leadershipStart,
             appliedIndex >= max(start, raft.configurationIndex),
             proposals.membershipCommand.isSettled(in: raft.raftStatus.term, applied: appliedIndex),
-            let next = change.nextConfiguration(after: raft.configuration, isCaughtUp: { raft.isCaughtUp($0) })
+            let next = change.nextConfiguration(
+                after: raft.configuration, isCaughtUp: { raft.isCaughtUp($0) && mayPromote($0) })
         else { return nil }
         // A joint configuration cannot be rolled back, so enter it only if a quorum is reachable and a quorum has not
         // diverged. Otherwise the cluster would be stuck.

@@ -18,6 +18,22 @@ extension Replica {
             || state.members.change?.assignments.voters.contains(member.rawValue) == true
     }
 
+    /// An observer was heard before the change began, so only its acknowledgement of that shows that it still runs.
+    func mayPromote(_ member: MemberID) -> Bool {
+        guard raft?.configuration.member(member)?.role == .observer else { return true }
+        let match = liveMembers.first { $0.id == member }?.matchIndex ?? .zero
+        return proposals.membershipCommand.isSettled(in: raftStatus.term, applied: match) && !lacksRoomToVote(member)
+    }
+
+    /// Whether the limits, which follow the voters, would refuse writes if this member were one.
+    func lacksRoomToVote(_ member: MemberID) -> Bool {
+        guard let machine = vitals[member]?.vitals else { return false }
+        let needed = Room.bytes(holding: state.stateBytes, nodes: state.nodesCount)
+        let logged = min(state.room.memoryBytes, state.room.diskBytes)
+        return machine.flags.contains(.isDiskFull)
+            || min(machine.memoryRoom, machine.diskRoom) < min(needed, logged / 8 * 7)
+    }
+
     /// Stops an observer before the kernel does. Without a leader its data does not grow, and may be the last copy.
     mutating func haltIfObserverIsTooSmall(_ own: Vitals) {
         guard isObserver, raftStatus.leader != nil, !isHalting else { return }

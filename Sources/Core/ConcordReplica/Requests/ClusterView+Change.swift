@@ -9,6 +9,9 @@ extension ClusterView {
             return "majorities of both the old and the new members to commit it"
         }
         if change.isCancelled { return "the added learners to be removed" }
+        if !lackingRoom.isEmpty {
+            return "\(lackingRoom.joined(separator: ", ")) to have enough memory and disk for a voter"
+        }
         let late = change.newVoters.compactMap { id in
             let member = members.first { $0.id.rawValue == id }
             return member?.lag == 0 ? nil : change.add.first { $0.id == id }?.name ?? member?.name

@@ -47,6 +47,8 @@ package struct ClusterView: Equatable, Sendable {
     package var members: [Member]
     /// The membership change in progress, if any.
     package var change: MemberChange?
+    /// The names of the observers that are too small to get the vote that it gives them.
+    package var lackingRoom: [String] = []
     /// The cluster's current feature level.
     package var featureLevel: UInt16
 

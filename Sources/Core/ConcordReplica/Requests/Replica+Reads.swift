@@ -108,8 +108,10 @@ extension Replica {
                 priority: priority(of: member.id),
                 matchIndex: position?.matchIndex, lag: position?.lag, silentMilliseconds: position?.silentMilliseconds)
         }
-        return ClusterView(
+        var view = ClusterView(
             clusterID: record.clusterID ?? ClusterID(0), leader: raftStatus.leader, members: members,
             change: state.members.change, featureLevel: state.featureLevel)
+        view.lackingRoom = members.filter { $0.isObserver && waitsFor($0.id) && lacksRoomToVote($0.id) }.map(\.name)
+        return view
     }
 }

@@ -7,6 +7,7 @@ package struct Candidacy: Equatable, Sendable {
 
     /// It is false while the member starts or stops, reaches no quorum, or has trouble with its disk or its state.
     package var isAble: Bool
+    package var isStopping: Bool
     /// How many other voters answer it.
     package var reachedCount: UInt8
     /// The round trip in which a quorum answers it, which each write would take.
@@ -14,8 +15,11 @@ package struct Candidacy: Equatable, Sendable {
     /// See `Raft.starvedMilliseconds`.
     package var starvedMilliseconds: UInt32
 
-    package init(isAble: Bool, reachedCount: UInt8, quorumMilliseconds: UInt32, starvedMilliseconds: UInt32) {
+    package init(
+        isAble: Bool, isStopping: Bool, reachedCount: UInt8, quorumMilliseconds: UInt32, starvedMilliseconds: UInt32
+    ) {
         self.isAble = isAble
+        self.isStopping = isStopping
         self.reachedCount = reachedCount
         self.quorumMilliseconds = quorumMilliseconds
         self.starvedMilliseconds = starvedMilliseconds
@@ -23,6 +27,7 @@ package struct Candidacy: Equatable, Sendable {
 
     func encode(into writer: inout ByteWriter) {
         writer.write(isAble)
+        writer.write(isStopping)
         writer.write(reachedCount)
         writer.write(quorumMilliseconds)
         writer.write(starvedMilliseconds)
@@ -30,7 +35,7 @@ package struct Candidacy: Equatable, Sendable {
 
     init(decoding reader: inout ByteReader) throws(ByteError) {
         self.init(
-            isAble: try reader.readBool(), reachedCount: try reader.readUInt8(),
+            isAble: try reader.readBool(), isStopping: try reader.readBool(), reachedCount: try reader.readUInt8(),
             quorumMilliseconds: try reader.readUInt32(), starvedMilliseconds: try reader.readUInt32())
     }
 }

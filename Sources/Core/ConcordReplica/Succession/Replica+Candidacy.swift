@@ -19,7 +19,8 @@ extension Replica {
             healthReports[record.id]?.report.checkedMilliseconds ?? 0 < ReplicaLimits.vitalsValidMilliseconds
         let isWell = diskAnswers && !space.isFull && !isStateDiverged && !readsFail && !polls.endsWaits
         return Candidacy(
-            isAble: isWell && quorum != nil && raft.canCampaign, reachedCount: UInt8(roundTrips.count),
+            isAble: isWell && quorum != nil && raft.canCampaign, isStopping: polls.endsWaits,
+            reachedCount: UInt8(roundTrips.count),
             quorumMilliseconds: UInt32(clamping: quorum ?? 0),
             starvedMilliseconds: UInt32(clamping: raft.starvedMilliseconds))
     }

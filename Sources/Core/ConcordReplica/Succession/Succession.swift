@@ -38,7 +38,9 @@ struct Succession: Sendable {
         guard term != leader?.term else { return }
         if invited != new { transferFailed(now: now) }
         invited = nil
-        if let old = leader?.id, old != new, priorities[old] ?? 0 >= priorities[new] ?? 0 {
+        if let old = leader?.id, old != new, priorities[old] ?? 0 >= priorities[new] ?? 0,
+            candidates[old]?.candidacy.isStopping != true
+        {
             hold(old, now: now)
             lastFailure = (old, now)
         }

@@ -57,7 +57,9 @@ extension Replica {
         let progress = isLeader ? raft?.progress(now: now) ?? [] : []
         return peers.members.map { member in
             let (report, info) = (vitals[member.id], info(of: member.id))
-            let unheard = exchangesVitals(with: member.id) ? now - (heardAt(member.id) ?? start.now) : nil
+            let unheard =
+                exchangesVitals(with: member.id)
+                ? now - (heardAt(member.id) ?? peers.listedSince[member.id] ?? now) : nil
             let position = progress.first { $0.id == member.id }
             let silence = position?.silentMilliseconds ?? unheard
             // A disk that hangs may hold up the vitals too.

@@ -103,6 +103,18 @@ extension Diagnosis {
         }
     }
 
+    /// The history grows to its limit whatever the state does, so it counts in full.
+    mutating func checkRoom(ofObserver name: String, _ vitals: Vitals) {
+        let needed = state.weight + state.historyBytesMax
+        guard vitals.memoryRoom < min(needed, state.room.memoryBytes / 8 * 7) else { return }
+        add(
+            "observer_small", .warning, subject: name,
+            "The observer \(name) has \(SizeText.text(vitals.memoryBytes)) of memory, and will stop as the data and its history grow.",
+            advice:
+                "Restart it with as much memory as the voters have, and at least \(SizeText.text(Vitals.memory(forRoom: needed)))."
+        )
+    }
+
     /// What raises a limit, which depends on what holds it down.
     private func remedy(for setting: Setting) -> String {
         guard state.setting(setting) < state.chosen(setting) else {

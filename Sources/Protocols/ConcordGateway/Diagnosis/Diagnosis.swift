@@ -126,7 +126,8 @@ package struct Diagnosis {
         if state.isAccessEnabled, !plain.isEmpty {
             add(
                 "plaintext", .notice, "Tokens can cross the network unencrypted to \(plain.joined(separator: ", ")).",
-                advice: "Unless a proxy adds TLS, give the members --tls-dir: docs/reference/security.md.")
+                advice: "Unless a proxy adds TLS, give the members --tls-dir, and neither --tls-mode optional nor "
+                    + "--zookeeper-plain-listen: docs/reference/security.md.")
         }
         let end = status.clusterClock + DiagnosisLimits.expiryMilliseconds
         for token in state.access.tokens(expiringBefore: end, limit: namesTokens ? DiagnosisLimits.subjectsMax : 1) {
@@ -148,7 +149,7 @@ package struct Diagnosis {
             let voters = members.filter(\.isVoter)
             let remedy =
                 2 * voters.count(where: { !isDown($0) }) > voters.count
-                ? "If its data is lost, it must be removed and --join again: docs/guides/runbooks/replace-a-member.md."
+                ? "If its data is lost, a new member must --join in its place: docs/guides/runbooks/replace-a-member.md."
                 : "Only if a majority has lost its data, see docs/guides/runbooks/lost-quorum.md."
             return add(
                 "member_down", .error, subject: name, "Nothing has come from \(name) for \(Diagnosis.span(silence)).",
@@ -172,6 +173,7 @@ package struct Diagnosis {
                     + "state_diverged there names that.")
         }
         checkMachine(of: name, vitals)
+        if member.isObserver { checkRoom(ofObserver: name, vitals) }
         if member.isOwn { checkRise(of: name, vitals) }
         guard vitals.certificateExpiry > 0, case let expiry = vitals.certificateExpiry * 1000,
             expiry < wallMilliseconds + DiagnosisLimits.certificateNoticeMilliseconds
@@ -244,7 +246,9 @@ package enum DiagnosisLimits {
     static let subjectsMax = 10
     /// A disk needs this beside twice the state and its history, for the log until the next snapshot.
     static let diskFreeBytesMin: UInt64 = 128 << 20
-    package static let slowSyncMicroseconds = ReplicaLimits.slowSyncMicroseconds
+    /// Enough for the segments of a gibibyte of log.
+    static let freeInodesMin = 64
+    static let slowSyncMicroseconds = ReplicaLimits.slowSyncMicroseconds
     /// A watcher that is away for longer than a full history lasts must read everything again.
     static let historyMillisecondsMin: UInt64 = 60_000
 }

@@ -20,6 +20,8 @@ final class PeerLink {
     var usesPlaintext = false
     /// The peer that most recently completed a handshake at this address.
     var lastIdentity: PeerIdentity?
+    /// Whether it has reached a member that is in no cluster yet, and that advertises another address.
+    private(set) var isDetour = false
     /// Set while checking whether the peer has died, after its inbound connection closed.
     var probe: PeerProbe?
     /// The attempts to reach the peer that have failed.
@@ -70,6 +72,7 @@ final class PeerLink {
 
     func established(_ identity: PeerIdentity) {
         lastIdentity = identity
+        isDetour = identity.clusterID == nil && identity.peerAddress != address
         usesPreviousSecret = false
         backoff = ServerLimits.redialMillisecondsMin
     }

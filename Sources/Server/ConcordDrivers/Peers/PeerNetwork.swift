@@ -64,6 +64,8 @@ package final class PeerNetwork {
     package func send(_ message: PeerMessage, to member: MemberID, now: UInt64) {
         for link in links {
             guard let outbound = link.outbound, outbound.identity?.id == member else { continue }
+            // A successor must not earn its vote over the link to its predecessor, which ends with the change.
+            if link.isDetour, links.contains(where: { $0.address == outbound.identity?.peerAddress }) { continue }
             if let end = outbound.queue(message) { finish(link, end, now: now) }
             return
         }

@@ -4,13 +4,15 @@ internal import ConcordLinux
 internal import ConcordModel
 internal import ConcordState
 
-/// What a restored state says about the security of its cluster.
+/// What a restored state says about the security and the members of its cluster.
 struct RestoredSecurity {
     let hasTokens: Bool
     /// Whether a member advertised an `https` URL.
     let hadTLS: Bool
     /// One line for each token or previous secret whose time to live resumes.
     let resumed: [String]
+    /// The roles and priorities, which the new cluster does not inherit. `concord-deploy` reads these lines.
+    let places: [String]
 
     init(_ state: StateMachine) {
         hasTokens = state.isAccessEnabled
@@ -26,6 +28,15 @@ struct RestoredSecurity {
             }
         }
         resumed = lines
+        let members = state.members.members.sorted { $0.name < $1.name }
+        let lists: KeyValuePairs = [
+            "voters": members.filter(\.role.votes).map(\.name),
+            "observers": members.filter { $0.role == .observer }.map(\.name),
+            "priorities": members.filter { $0.priority != MemberAssignments.defaultPriority }.map {
+                "\($0.name)=\($0.priority)"
+            },
+        ]
+        places = lists.filter { !$1.isEmpty && members.count > 1 }.map { "The old \($0): \($1.joined(separator: " "))" }
     }
 
     /// Rounds up, so that no token outlives what is shown.
@@ -79,6 +90,7 @@ struct RestoredStart: Sendable {
             "Then let others join, each with its own addresses: \(serve) --name NAME --data EMPTY "
                 + joining.joined(separator: " "),
         ]
+        lines += security.places
         if usesTLS { lines.append("DIR is each member's own directory from 'concord tls member'.") }
         if usesTLS, isExposed, !security.hasTokens {
             lines.append("The backup has no tokens, so clients are refused until you run 'concord token init'.")

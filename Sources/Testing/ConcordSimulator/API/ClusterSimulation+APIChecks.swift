@@ -144,7 +144,8 @@ extension Operation {
     fileprivate var action: LoggedCommand.Action? {
         func text(_ bytes: [UInt8]) -> String { String(decoding: bytes, as: UTF8.self) }
         switch self {
-        case .raiseFeatureLevel, .memberInfo, .changeMembers, .cancelMemberChange, .lease(.prolong):
+        case .raiseFeatureLevel, .memberInfo, .changeMembers, .cancelMemberChange, .lease(.prolong),
+            .capacity(.setRoom):
             return LoggedCommand.Action.none
         case .put(let put) where put.key.isRegister:
             return .direct(APIRequest(put: put.key.text, value: put.value ?? []))

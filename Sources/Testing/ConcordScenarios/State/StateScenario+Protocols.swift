@@ -106,6 +106,22 @@ extension StateScenario {
         try expect(codes, [.guarded, .guarded], "the refusals of an import")
     }
 
+    func checkRaisedRevision() throws {
+        let least = Revision(ZNodeLimits.raisedRevisionMax >> (seed % 40))
+        try must(.raiseFeatureLevel(ZNodeLimits.raiseFeatureLevel - 1))
+        try require(refusal(apply(.zooKeeper(.raiseRevision(least)))) != nil, "an older level has raised the revision")
+        try must(.raiseFeatureLevel(ZNodeLimits.raiseFeatureLevel))
+        let session = try openSession()
+        try must(put("/a"))
+        for revision in [least, least, Revision(1)] {
+            try must(.zooKeeper(.raiseRevision(revision)))
+            try expect(state.revision, least, "the raised revision")
+            try expect(try reloaded().stateHash, state.stateHash, "the hash of a loaded state")
+        }
+        try expect(failure(of: .setValue(path("/a"), [1], version: 0), in: session), nil, "an older session's write")
+        try expect(try reloaded().revision, least.next, "the revision of the next write")
+    }
+
     func openSession() throws -> SessionAttachment {
         try must(.zooKeeper(.openSession(ttlMilliseconds: 5000, passwordDigest: filler(32))))
         return SessionAttachment(session: LeaseID(state.revision.rawValue), number: 1)

@@ -56,6 +56,8 @@ final class StateScenario: Scenario {
             Episode("each step of an etcd transaction sees the values before it", checkEtcdRules),
             Episode("Consul's writes take the longest key, and spare a leased instance", checkConsulRules),
             Episode("ZooKeeper's writes continue imported sequences, and respect guards", checkZooKeeperRules),
+            Episode(
+                "an import raises the revision from its feature level on, and never lowers it", checkRaisedRevision),
             Episode("an image with impossible globals is refused", if: seed % 4 == 3, checkForgedGlobals),
             Episode("an image with impossible nodes is refused", if: seed % 4 == 3, checkForgedNodes),
             Episode("an image may have a member without an outcome", if: seed % 4 == 3, checkForgedOrigins),

@@ -125,6 +125,16 @@ import Testing
         #expect(refusal(of: copier).hasPrefix("revisions would fall from 70 to 61"))
     }
 
+    @Test func `a source that has lost its data does not empty the copy`() throws {
+        fill(3)
+        var copier = importer(.follow)
+        try world.run(&copier) { $0.stage == .following }
+        world.source.commit(deletes: world.source.keys.values.map(\.key))
+        world.source.revision = 1
+        #expect(refusal(of: copier).hasPrefix("the revision of etcd has fallen from 2 to 1"))
+        #expect(world.target.keys.count == 3)
+    }
+
     @Test func `a run stops when another has taken over`() throws {
         var (first, second) = (writer(.follow), writer(.follow))
         try world.run(&first) { $0.stage == .following }

@@ -75,7 +75,7 @@ import Testing
             try world.run(&copier, steps: 1)
             hasComplained = hasComplained || copier.progress.awaitsWriters
         }
-        #expect(!world.isFinished && hasComplained)
+        #expect(!world.isFinished && hasComplained && copier.progress.lastWritten == key)
         for number in 0..<30 where !world.isFinished {
             world.source.delete(Key(text: "/\(number)"))
             try world.run(&copier, steps: 1)
@@ -84,6 +84,17 @@ import Testing
         #expect(try !copier.close())
         create("/late")
         #expect(try copier.close())
+    }
+
+    @Test func `an ACL that changed before the word is no reason to complain of writers`() throws {
+        create("/a", "/b")
+        var copier = try following()
+        world.source.set(Key(text: "/a"), acl: Self.readOnly)
+        copier.goal = .finish
+        try world.run(&copier, steps: 1)
+        world.source.delete(Key(text: "/b"))
+        try world.run(&copier) { $0.awaitsWriters }
+        #expect(world.isFinished)
     }
 
     @Test func `the comparison repairs the target, and gives up on one that another program keeps changing`() throws {

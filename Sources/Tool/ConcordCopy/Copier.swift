@@ -108,6 +108,7 @@ package struct Copier<Source: CopySource, Target: CopyTarget>: CopyProcess where
         progress.lag = found.head - min(found.head, progress.position)
         progress.isSourceUnchanged = progress.isSourceUnchanged && found.position == old
         progress.awaitsWriters = found.hasWriter && goal == .finish && pass == nil
+        progress.lastWritten = found.lastWritten
         if found.hasWriter { quietSince = nil }
         guard found.changes == nil else { return }
         progress.gaps += 1

@@ -32,6 +32,8 @@ package struct SourceChanges<Entry: CopiedEntry> {
     var head: UInt64
     /// Whether a program may have made any of the changes, rather than an expiry.
     var hasWriter: Bool
+    /// The name of the last such change, if the source can tell.
+    var lastWritten: Key?
 }
 
 /// Why a step of a copy has failed.

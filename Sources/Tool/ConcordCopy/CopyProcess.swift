@@ -1,3 +1,5 @@
+package import ConcordModel
+
 /// How far a copy is to go.
 package enum CopyGoal: Sendable {
     /// One pass over all entries, which leaves the target unfinished.
@@ -48,4 +50,6 @@ package struct CopyProgress: Equatable, Sendable {
     package var isSourceUnchanged = true
     /// Whether the copy would have finished, if the source had no writer.
     package var awaitsWriters = false
+    /// The name of a recent write, by which the operator can find the writer.
+    package var lastWritten: Key?
 }

@@ -2,6 +2,7 @@
     import ConcordClient
     import ConcordCommandLine
     import ConcordCopy
+    import ConcordModel
     import Foundation
     import Synchronization
 
@@ -15,10 +16,14 @@
 
         /// The words of the progress lines.
         struct Terms {
-            static let keys = Terms(entries: "keys", position: "revision", lag: "revisions")
-            static let nodes = Terms(entries: "nodes", position: "zxid", lag: "nodes")
+            static let keys = Terms(entries: "keys", position: "revision", lag: "revisions") { $0.quotedEtcdKey }
+
+            static func nodes(below top: Key) -> Terms {
+                Terms(entries: "nodes", position: "zxid", lag: "nodes") { $0.placed(at: top).text }
+            }
 
             let entries, position, lag: String
+            let name: @Sendable (Key) -> String
         }
 
         private static let idleSeconds = 0.1
@@ -26,6 +31,8 @@
         private static let reportInterval = Duration.seconds(10)
         /// Writers are only complained of once the last ones before the word cannot be meant.
         private static let writersGrace = Duration.seconds(3)
+        /// A run that does not follow is silent about a failure for this long, which outlasts an election.
+        private static let failureGrace = Duration.seconds(3)
         /// Reading the source's changes succeeds between the failures of a target, so one step is no recovery.
         private static let stepsOfRecovery = 3
 
@@ -95,7 +102,8 @@
                 throw ConcordError(.unreachable, detail: failure.text)
             }
             defer { since = first }
-            if word != nil, since == nil || .now >= report.failureAt {
+            if since == nil { report.failureAt = word == nil ? first + CopyRun.failureGrace : first }
+            if .now >= report.failureAt {
                 say("\(failure.text); trying again")
                 report.failureAt = .now + CopyRun.reportInterval
             }
@@ -121,7 +129,8 @@
 
         private func show(_ progress: CopyProgress, goal: CopyGoal, _ report: inout Report) {
             if progress.awaitsWriters, .now >= report.writersAt {
-                say("\(sourceName) has changed meanwhile; stop its writers")
+                let example = progress.lastWritten.map { ", such as that of \(terms.name($0))" } ?? ""
+                say("\(sourceName) has changed meanwhile; stop its writers\(example)")
                 report.writersAt = .now + CopyRun.reportInterval
             }
             guard let word else { return }

@@ -14,12 +14,15 @@ package struct KerberosClient: Equatable, Sendable {
             String(decoding: options.last { $0.name.elementsEqual(name.utf8) }?.value ?? [], as: UTF8.self)
         }
         let usesKeytab = option("useKeyTab").lowercased() == "true"
-        guard usesKeytab || option("useTicketCache").lowercased() == "true" else { return nil }
-        guard !usesKeytab || !option("keyTab").isEmpty else {
+        let usesCache = option("useTicketCache").lowercased() == "true"
+        guard usesKeytab || usesCache else { return nil }
+        var keytab = usesKeytab ? option("keyTab") : ""
+        // MIT's library knows this prefix only in capitals.
+        if keytab.prefix(5).lowercased() == "file:" { keytab = "FILE:" + keytab.dropFirst(5) }
+        guard usesCache || !keytab.isEmpty else {
             throw SASLUsers.Failure(reason: #"has useKeyTab=true without keyTab="FILE""#)
         }
-        return KerberosClient(
-            principal: option("principal"), keytab: usesKeytab ? option("keyTab") : "", cache: option("ticketCache"))
+        return KerberosClient(principal: option("principal"), keytab: keytab, cache: option("ticketCache"))
     }
 
     /// Returns the answer to the server's last challenge, which offers security layers.

@@ -28,8 +28,7 @@ package final class EtcdImportTarget: CopyTarget {
         step.begins = true
         if case .failure(let status) = try remote.result(of: .importStep(step)) {
             guard status.message.hasSuffix("already has etcd keys or leases") else { throw remote.refusal(status) }
-            throw remote.refusal(
-                GRPCStatus(status.code, status.message + "; to move in beside them, name the new keys with --prefix"))
+            throw remote.refusal(status, advice: "to move in beside them, name the new keys with --prefix")
         }
         granted = try remote.leaseIDs()
     }
@@ -62,7 +61,10 @@ package final class EtcdImportTarget: CopyTarget {
             $0.count <= EtcdLimits.keyBytesMax
         }
         try grant(Set(step.keys.map(\.lease)).sorted())
-        try remote.reply(to: .importStep(step))
+        guard case .failure(let status) = try remote.result(of: .importStep(step)) else { return }
+        guard status.isAboutSize, let first = changes.first else { throw remote.refusal(status) }
+        guard changes.count > 1 else { throw remote.refusal(status, ofKey: first.name) }
+        for half in changes.parts(of: (changes.count + 1) / 2) { try write(half) }
     }
 
     package func count() throws(CopyFailure) -> UInt64 { try reader.currentCount() }

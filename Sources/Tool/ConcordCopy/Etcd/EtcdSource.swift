@@ -26,7 +26,11 @@ package final class EtcdSource: CopySource {
     var scope: KeyScope { reader.scope }
 
     package func head() throws(CopyFailure) -> UInt64 {
-        let reply = try remote.reply(to: .read(RemoteCall.Read(EtcdRange([0]), limit: 0)))
+        let result = try remote.result(of: .read(RemoteCall.Read(EtcdRange([0]), limit: 0)))
+        if case .failure(let status) = result, status.code == .permissionDenied {
+            throw remote.refusal(status, advice: "the copy must be allowed to read all keys, even with --prefix")
+        }
+        let reply = try remote.reply(in: result)
         guard reply.cluster == cluster ?? reply.cluster else {
             throw .refused("the endpoints of \(remote.name) lead to another cluster than before")
         }
@@ -38,10 +42,11 @@ package final class EtcdSource: CopySource {
         let head = try head()
         if head == position { return SourceChanges(changes: [], position: head, head: head, hasWriter: false) }
         let gap = SourceChanges<EtcdKeyValue>(changes: nil, position: head, head: head, hasWriter: true)
-        // A revision falls when a backup is restored.
+        // The cluster's id survives the loss of its data, of which the target may now have the only copy.
         guard head > position else {
-            watched = nil
-            return gap
+            throw .refused(
+                "the revision of \(remote.name) has fallen from \(position) to \(head), so it has lost data or was "
+                    + "restored; the copy is left as it is, and another run would delete what \(remote.name) now lacks")
         }
         if isConcord == nil { isConcord = try answersImportReads() }
         let isOpen = watched == position && isConcord == false
@@ -76,6 +81,10 @@ package final class EtcdSource: CopySource {
         let head = try head()
         let all = try ScopeReader(remote, KeyScope(prefixes: [])).count(at: head) ?? 0
         return all - min(all, try count(at: head) ?? all)
+    }
+
+    package func hasKeys(withPrefix prefix: [UInt8]) throws(CopyFailure) -> Bool {
+        try ScopeReader(remote, KeyScope(prefixes: [prefix])).currentCount() > 0
     }
 
     // MARK: Leases
@@ -123,7 +132,10 @@ package final class EtcdSource: CopySource {
                 guard scope.contains(event.current.name) else { continue }
                 latest[event.current.name] = event
                 bytes += event.current.size
-                if !event.isDeletion || event.previous?.lease ?? 0 == 0 { found.hasWriter = true }
+                if !event.isDeletion || event.previous?.lease ?? 0 == 0 {
+                    found.hasWriter = true
+                    found.lastWritten = event.current.name
+                }
             }
             guard reply.watch == .running else { continue }
             let isProgress = reply.events.isEmpty && isConcord == true

@@ -86,9 +86,7 @@ package final class EtcdWriteTarget: CopyTarget {
                 leases.doubt(ids)
                 throw .unavailable("a lease has expired in \(remote.name)")
             case .failure(let status) where status.isAboutSize:
-                guard part.count > 1 else {
-                    throw .refused("\(remote.name) refuses the key \(part[0].name.quotedEtcdKey): \(status.message)")
-                }
+                guard part.count > 1 else { throw remote.refusal(status, ofKey: part[0].name) }
                 changesPerTransaction = part.count / 2
                 return try write(changes)
             case .failure(let status): throw remote.refusal(status)
@@ -160,7 +158,7 @@ package final class EtcdWriteTarget: CopyTarget {
 
 extension GRPCStatus {
     /// Whether a smaller transaction might be taken.
-    fileprivate var isAboutSize: Bool {
+    var isAboutSize: Bool {
         message.hasSuffix("too many operations in txn request") || message.hasSuffix("request is too large")
             || message.hasPrefix("grpc: received message larger than max")
     }

@@ -31,6 +31,16 @@ extension RemoteEtcd {
         .refused("\(name) refuses the request: \(status.message)")
     }
 
+    func refusal(_ status: GRPCStatus, advice: String) -> CopyFailure {
+        refusal(GRPCStatus(status.code, "\(status.message); \(advice)"))
+    }
+
+    /// The refusal of a key that is too large even in a request of its own.
+    func refusal(_ status: GRPCStatus, ofKey key: Key) -> CopyFailure {
+        let limit = name == "Concord" ? "the setting etcd_request_bytes_max" : "its --max-request-bytes"
+        return .refused("\(name) refuses the key \(key.quotedEtcdKey): \(status.message); raise \(limit)")
+    }
+
     func leaseIDs() throws(CopyFailure) -> Set<Int64> { Set(try reply(to: .listLeases).leases.map(\.id)) }
 
     /// Revokes those of the leases that still exist.
@@ -53,7 +63,7 @@ extension Key {
     var etcdKey: [UInt8] { Array(storage[1..<count]) }
 
     /// The start of that key, for a message.
-    var quotedEtcdKey: String { "'" + String(decoding: etcdKey.prefix(200), as: UTF8.self) + "'" }
+    package var quotedEtcdKey: String { "'" + String(decoding: etcdKey.prefix(200), as: UTF8.self) + "'" }
 }
 
 extension Array {

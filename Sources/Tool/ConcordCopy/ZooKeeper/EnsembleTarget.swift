@@ -74,6 +74,9 @@ package final class EnsembleTarget: TreeTarget {
         let key = node.key.placed(at: tree.top)
         guard key != EnsembleTree.builtInKey else { return "it would become /zookeeper, which is reserved" }
         guard key.isRoot || ZNodePath.isValid(key.bytes) else { return "ZooKeeper does not allow its name" }
+        guard node.key.isRoot || key.name != Self.filler.name else {
+            return "the export needs its name to raise sequence counters"
+        }
         let bytes = EnsembleRequest.create(key, nil, node.acl).body.count + (node.value?.count ?? 0)
         guard bytes + CopyLimits.packetOverheadBytes > packetBytesMax else { return nil }
         return "its \(bytes) bytes do not fit a packet; raise jute.maxbuffer, and pass it as --max-buffer"

@@ -1,3 +1,4 @@
+internal import ConcordBytes
 package import ConcordModel
 internal import ConcordZooKeeper
 
@@ -9,8 +10,11 @@ package final class EnsembleTree: TreeSource {
     package let top: Key
     /// The connection that has the watch.
     private var watched: Int?
-    /// ZooKeeper has recursive watches from release 3.6 on.
+    /// ZooKeeper has recursive watches and `multiRead` from release 3.6 on.
     private var canWatch = true
+    private var canReadMany = true
+    /// The nodes that were too large for a `multiRead` when they were last read.
+    private var large: Set<Key> = []
 
     package init(_ remote: any RemoteEnsemble, top: Key) {
         self.remote = remote
@@ -37,8 +41,26 @@ package final class EnsembleTree: TreeSource {
         return TreeNews(head: head, notices: remote.takeNotifications().compactMap(notice), hasGap: hasGap)
     }
 
+    /// A request costs ZooKeeper far more than a small value. So small nodes are read with `multiRead`, although that
+    /// has no `exists` and returns their values too.
     package func stamps(of keys: [Key]) throws(CopyFailure) -> [NodeStamp?] {
-        try remote.exchange(keys.map { EnsembleRequest(.exists, $0.placed(at: top)) }).map { stat(in: $0)?.stamp }
+        var stamps = [NodeStamp?](repeating: nil, count: keys.count)
+        let small = canWatch && canReadMany ? keys.indices.filter { !large.contains(keys[$0]) } : []
+        let parts = small.parts(of: CopyLimits.nodesPerMultiRead)
+        let requests = parts.map { part in
+            EnsembleRequest.multi(part.map { EnsembleRequest(.getData, keys[$0].placed(at: top)) }, as: .multiRead)
+        }
+        for (part, reply) in zip(parts, try remote.exchange(requests)) {
+            if reply.error == ZooKeeperError.unimplemented.rawValue { canReadMany = false }
+            guard reply.error == 0, let found = try? self.stamps(inMultiRead: reply.body), found.count == part.count
+            else { continue }
+            for (index, stamp) in zip(part, found) { stamps[index] = stamp }
+        }
+        // An ACL may forbid `getData` and allow `exists`.
+        let rest = keys.indices.filter { stamps[$0] == nil }
+        let replies = try remote.exchange(rest.map { EnsembleRequest(.exists, keys[$0].placed(at: top)) })
+        for (index, reply) in zip(rest, replies) { stamps[index] = stat(in: reply)?.stamp }
+        return stamps
     }
 
     package func read(_ visits: [NodeVisit]) throws(CopyFailure) -> [NodeReading] {
@@ -46,6 +68,15 @@ package final class EnsembleTree: TreeSource {
         let replies = try remote.exchange(
             paths.flatMap { [EnsembleRequest(.getData, $0), EnsembleRequest(.getACL, $0)] })
         var readings = visits.indices.map { reading(of: visits[$0], from: replies[(2 * $0)...(2 * $0 + 1)]) }
+        for (index, visit) in visits.enumerated() {
+            let data = replies[2 * index]
+            let isLarge = paths[index].count + data.body.remaining > CopyLimits.multiReadNodeBytesMax
+            if isLarge, data.error != ZooKeeperError.noNode.rawValue {
+                large.insert(visit.key)
+            } else {
+                large.remove(visit.key)
+            }
+        }
         // Most nodes have no children, and an unreadable one does no harm if it is ephemeral.
         let questions = readings.indices.compactMap { index -> (index: Int, code: OpCode)? in
             switch readings[index] {
@@ -98,6 +129,24 @@ package final class EnsembleTree: TreeSource {
     func stat(in reply: EnsembleReply) -> RemoteStat? {
         var body = reply.body
         return reply.error == 0 ? try? RemoteStat(&body) : nil
+    }
+
+    /// Each result has a type, a flag for the end and an error. Then comes the reply, or the error once more.
+    private func stamps(inMultiRead body: JuteReader) throws(ByteError) -> [NodeStamp?] {
+        var body = body
+        var stamps: [NodeStamp?] = []
+        while true {
+            let type = try body.readInt()
+            if try body.readBool() { return stamps }
+            _ = try body.readInt()
+            if type == OpCode.getData.rawValue {
+                _ = try body.readOptionalBytes()
+                stamps.append(try RemoteStat(&body).stamp)
+            } else {
+                _ = try body.readInt()
+                stamps.append(nil)
+            }
+        }
     }
 
     private func notice(in body: JuteReader) -> NodeNotice? {

@@ -94,8 +94,8 @@ package struct EnsembleRequest: Sendable {
         }
     }
 
-    static func multi(_ steps: [EnsembleRequest]) -> Self {
-        Self(.multi) { writer in
+    static func multi(_ steps: [EnsembleRequest], as code: OpCode = .multi) -> Self {
+        Self(code) { writer in
             for step in steps {
                 writer.writeInt(step.code.rawValue)
                 writer.write(false)

@@ -26,6 +26,8 @@ package struct TreeCopier<Source: TreeSource, Target: TreeTarget>: CopyProcess {
     /// The last pass, if it has missed nothing that happened before it began.
     private var proof: Pass?
     private var failedComparisons = 0
+    /// The sweeps after the word that have found a change. The first may find one from before the word.
+    private var failedSweeps = 0
     private var nextSweepAt: UInt64 = 0
     private var nextTouchAt: UInt64 = 0
     /// `nil` from the sight of a writer to the next step, since the time of a step is that of its start.
@@ -86,7 +88,9 @@ package struct TreeCopier<Source: TreeSource, Target: TreeTarget>: CopyProcess {
         for notice in news.notices {
             mirror.enqueue(notice.key)
             if notice.kind != .changed, let parent = notice.key.parent { mirror.enqueue(parent) }
-            if notice.kind != .deleted { quietSince = nil }
+            guard notice.kind != .deleted else { continue }
+            quietSince = nil
+            progress.lastWritten = notice.key
         }
         progress.awaitsWriters = quietSince == nil && goal == .finish && progress.stage == .following
         guard news.hasGap, hasBegun else { return news.head }
@@ -111,10 +115,12 @@ package struct TreeCopier<Source: TreeSource, Target: TreeTarget>: CopyProcess {
             }
         }
         if pass != nil { return try continuePass(at: head, now: now) }
-        let isProven = proof.map { $0.head == head || $0.isFinal && !mirror.hasFoundChange } ?? false
+        let isProven = proof.map { $0.head == head || $0.isFinal && mirror.lastChanged == nil } ?? false
         guard isProven else {
             guard goal == .finish || now >= nextSweepAt else { return .idle }
-            progress.awaitsWriters = proof?.isFinal == true
+            if proof?.isFinal == true { failedSweeps += 1 }
+            progress.awaitsWriters = failedSweeps > 1
+            progress.lastWritten = mirror.lastChanged
             beginPass(isComparison: false, at: head, now: now)
             return try continuePass(at: head, now: now)
         }

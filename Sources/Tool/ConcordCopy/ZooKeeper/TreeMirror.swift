@@ -28,8 +28,8 @@ struct TreeMirror<Source: TreeSource, Target: TreeTarget> {
     private var doubts: Set<Key> = []
     /// The nodes that were wrong in the target although the source had not changed them.
     private(set) var differences: (count: Int, example: Key) = (0, .root)
-    /// Whether a visit has found a node that was created or changed.
-    private(set) var hasFoundChange = false
+    /// The last node that a visit has found created or changed.
+    private(set) var lastChanged: Key?
 
     init(_ source: Source, _ target: Target, onSkip: @escaping (Key, String) -> Void) {
         self.source = source
@@ -46,7 +46,7 @@ struct TreeMirror<Source: TreeSource, Target: TreeTarget> {
 
     mutating func forgetFindings() {
         differences.count = 0
-        hasFoundChange = false
+        lastChanged = nil
     }
 
     /// Queues the nodes whose stamps have changed, of which no notification need have told.
@@ -106,7 +106,7 @@ struct TreeMirror<Source: TreeSource, Target: TreeTarget> {
             if reason == nil { return copy(wanted, over: held, isLast: isLast, &plan) }
         case .ephemeral(let stamp):
             ephemeral[key] = stamp
-            if !stamp.hasContents(of: wasEphemeral) { hasFoundChange = true }
+            if !stamp.hasContents(of: wasEphemeral) { lastChanged = key }
         case .unreadable(let text): reason = text
         case .missing: break
         }
@@ -135,7 +135,7 @@ struct TreeMirror<Source: TreeSource, Target: TreeTarget> {
         let (key, known) = (found.contents.key, copied[found.contents.key])
         let (sequence, heldSequence) = (found.contents.nextSequence, held?.contents.nextSequence ?? 0)
         let isUnchanged = found.stamp.hasContents(of: known)
-        if !isUnchanged { hasFoundChange = true }
+        if !isUnchanged { lastChanged = key }
         // A counter cannot be lowered, so a node that has started again at the source starts again here.
         if let known, known.created != found.stamp.created, heldSequence > sequence, !key.isRoot {
             plan.removed.append(key)

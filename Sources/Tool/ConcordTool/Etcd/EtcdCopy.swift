@@ -43,6 +43,11 @@
             if !prefixes.isEmpty, let count = try? source.countOutsideScope(), count > 0 {
                 tool.console.writeError("\(count) keys of \(from.name) have none of the prefixes, and are left out.\n")
             }
+            for prefix in prefixes {
+                guard let hasKeys = try? source.hasKeys(withPrefix: prefix) else { break }
+                let text = Tool.sanitized(String(decoding: prefix, as: UTF8.self))
+                if !hasKeys { tool.console.writeError("warning: no key of \(from.name) has the prefix '\(text)'\n") }
+            }
             let end = try run.copy(from: source, to: target)
             if !keepsOpen, target.firstRevision <= end.progress.position {
                 tool.console.writeError(

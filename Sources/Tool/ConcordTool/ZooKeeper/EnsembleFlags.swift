@@ -53,10 +53,11 @@ struct EnsembleFlags {
             let files = TLSOptions(
                 caFile: parsed[flags.caFile], certificateFile: parsed[flags.certificateFile],
                 keyFile: parsed[flags.keyFile])
+            let digests = try digestCredentials()
             return EnsembleSession(
                 servers: parsed[ToolDeclaration.ensemble].map { HostAndPort(host: $0.host, port: $0.port) },
                 tls: parsed[flags.usesTLS] || files != TLSOptions() ? try context(files) : nil,
-                credentials: try digestCredentials(), login: try saslLogin(flags),
+                credentials: { digests }, login: try saslLogin(flags),
                 timeoutMilliseconds: UInt64(options.timeout.wholeMilliseconds))
         }
 
@@ -65,10 +66,11 @@ struct EnsembleFlags {
         func clusterSession(_ flags: EnsembleFlags) throws(ConcordError) -> EnsembleSession {
             let usesTLS = parsed.endpoints.contains { $0.scheme == "https" } && !parsed[ToolDeclaration.viaIsPlain]
             let token = currentToken
+            let digests = token == nil ? try digestCredentials() : []
             return EnsembleSession(
                 servers: (parsed[ToolDeclaration.via] ?? []).map { HostAndPort(host: $0.host, port: $0.port) },
                 tls: usesTLS ? try context(options.tls) : nil,
-                credentials: token == nil ? try digestCredentials() : [Array("concord:\(token ?? "")".utf8)],
+                credentials: { (currentToken ?? token).map { [Array("concord:\($0)".utf8)] } ?? digests },
                 login: hasCredentials ? nil : try saslLogin(flags),
                 timeoutMilliseconds: UInt64(options.timeout.wholeMilliseconds))
         }

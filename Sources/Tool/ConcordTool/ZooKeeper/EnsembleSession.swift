@@ -18,7 +18,8 @@
 
         private let servers: [HostAndPort]
         private let tls: TLSContext?
-        private let credentials: [[UInt8]]
+        /// Asked for each connection, since a copy may outlast the rotation of a token.
+        private let credentials: @Sendable () -> [[UInt8]]
         private let login: Login?
         private let timeoutMilliseconds: UInt64
         private var connection: Connection?
@@ -28,7 +29,7 @@
         private var lastZxid: Int64 = 0
 
         init(
-            servers: [HostAndPort], tls: TLSContext?, credentials: [[UInt8]], login: Login?,
+            servers: [HostAndPort], tls: TLSContext?, credentials: @escaping @Sendable () -> [[UInt8]], login: Login?,
             timeoutMilliseconds: UInt64
         ) {
             self.servers = servers
@@ -138,7 +139,7 @@
                 try connection.logIn(client, to: "\(service)@\(server.host)", within: connectMilliseconds)
             case nil: break
             }
-            for credential in credentials { try connection.authenticate(credential, within: connectMilliseconds) }
+            for credential in credentials() { try connection.authenticate(credential, within: connectMilliseconds) }
             return connection
         }
 
@@ -185,7 +186,10 @@
 
             func logIn(_ client: KerberosClient, to service: String, within milliseconds: UInt64) throws(CopyFailure) {
                 func kerberos<Value>(_ call: () throws(KerberosFailure) -> Value) throws(CopyFailure) -> Value {
-                    do { return try call() } catch { throw .unavailable("Kerberos: \(error.reason)") }
+                    // The library blames the cache of tickets for a keytab that is missing or lacks the principal.
+                    let keytab =
+                        client.keytab.isEmpty ? "" : " as '\(client.principal)' with the keytab \(client.keytab)"
+                    do { return try call() } catch { throw .unavailable("Kerberos\(keytab): \(error.reason)") }
                 }
                 func send(_ token: [UInt8]) throws(CopyFailure) -> [UInt8] {
                     var reply = try exchange(

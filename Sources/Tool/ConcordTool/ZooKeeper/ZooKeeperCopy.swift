@@ -51,7 +51,9 @@
 
         private func cluster(_ flags: EnsembleFlags) throws(ConcordError) -> SessionRemote {
             let advice = tool.hasCredentials ? "a token that has kv:admin" : flags.loginAdvice
-            return SessionRemote(try tool.clusterSession(flags), name: "Concord", loginAdvice: advice)
+            let remote = SessionRemote(try tool.clusterSession(flags), name: "Concord", loginAdvice: advice)
+            remote.portAdvice = " (--via must give sessions, and has the endpoints' TLS unless you pass --via-plain)"
+            return remote
         }
 
         private func copy(from source: SessionRemote, to target: some TreeTarget, verb: String)
@@ -61,7 +63,8 @@
                 let line = "skipped \(key.placed(at: top).text) and anything below it: \(reason)"
                 tool.console.writeError(Tool.sanitized(line) + "\n")
             }
-            let end = try CopyRun(tool, sourceName: source.name, terms: .nodes, keepsOpen: false).run(&copier)
+            let end = try CopyRun(tool, sourceName: source.name, terms: .nodes(below: top), keepsOpen: false).run(
+                &copier)
             let listed = copier.skipped.prefix(ImportLimits.listedSkipsMax).map {
                 TransferOutput.Skipped(name: $0.key.placed(at: top).text, reason: $0.reason)
             }
@@ -83,6 +86,8 @@
     private final class SessionRemote: RemoteEnsemble {
         let name: String
         let loginAdvice: String
+        /// What to check if no connection has succeeded yet.
+        var portAdvice = ""
         private var session: EnsembleSession
 
         init(_ session: consuming EnsembleSession, name: String, loginAdvice: String) {
@@ -97,7 +102,9 @@
             let server = session.server
             do { return try session.attempt(requests) } catch {
                 switch error {
-                case .unavailable(let reason): throw .unavailable("\(name) does not answer at \(server): \(reason)")
+                case .unavailable(let reason):
+                    let advice = connectionsCount == 0 ? portAdvice : ""
+                    throw .unavailable("\(name) does not answer at \(server): \(reason)\(advice)")
                 case .refused(let reason): throw .refused("\(name) at \(server): \(reason)")
                 }
             }

@@ -30,9 +30,9 @@ package enum CopyLimits {
     static let visitsPerStep = 8
     /// The znodes whose `Stat` one step of a sweep reads.
     static let nodesPerSweepStep = 10_000
-    /// The znodes of one `multiRead` in a sweep. Even if each has just grown to a megabyte, the reply can be read.
+    /// The znodes of one `multiRead`. Even if each has just grown to a megabyte, the reply can be read.
     static let nodesPerMultiRead = 100
-    /// A znode whose path and value have more bytes gets an `exists` instead. A gigabit link needs 16 µs for these.
+    /// A znode whose path and value have more bytes gets a request of its own. A gigabit link needs 16 µs for these.
     static let multiReadNodeBytesMax = 2048
     /// The rest between two sweeps while the writers run: this long, and at least this many times the last sweep.
     static let sweepRestMilliseconds: UInt64 = 10_000

@@ -116,10 +116,11 @@ extension StateScenario {
         for revision in [least, least, Revision(1)] {
             try must(.zooKeeper(.raiseRevision(revision)))
             try expect(state.revision, least, "the raised revision")
-            try expect(try reloaded().stateHash, state.stateHash, "the hash of a loaded state")
+            let loaded = try load(try contents().image, featureLevelMax: state.featureLevel).get()
+            try expect(loaded.stateHash, state.stateHash, "the hash of a loaded state")
         }
         try expect(failure(of: .setValue(path("/a"), [1], version: 0), in: session), nil, "an older session's write")
-        try expect(try reloaded().revision, least.next, "the revision of the next write")
+        try expect(state.revision, least.next, "the revision of the next write")
     }
 
     func openSession() throws -> SessionAttachment {

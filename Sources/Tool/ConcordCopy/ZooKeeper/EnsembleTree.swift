@@ -12,7 +12,7 @@ package final class EnsembleTree: TreeSource {
     private var watched: Int?
     /// ZooKeeper has recursive watches and `multiRead` from release 3.6 on.
     private var canWatch = true
-    private var canReadMany = true
+    private var knowsMultiRead: Bool?
     /// The nodes that were too large for a `multiRead` when they were last read.
     private var large: Set<Key> = []
 
@@ -41,42 +41,31 @@ package final class EnsembleTree: TreeSource {
         return TreeNews(head: head, notices: remote.takeNotifications().compactMap(notice), hasGap: hasGap)
     }
 
-    /// A request costs ZooKeeper far more than a small value. So small nodes are read with `multiRead`, although that
-    /// has no `exists` and returns their values too.
     package func stamps(of keys: [Key]) throws(CopyFailure) -> [NodeStamp?] {
-        var stamps = [NodeStamp?](repeating: nil, count: keys.count)
-        let small = canWatch && canReadMany ? keys.indices.filter { !large.contains(keys[$0]) } : []
-        let parts = small.parts(of: CopyLimits.nodesPerMultiRead)
-        let requests = parts.map { part in
-            EnsembleRequest.multi(part.map { EnsembleRequest(.getData, keys[$0].placed(at: top)) }, as: .multiRead)
-        }
-        for (part, reply) in zip(parts, try remote.exchange(requests)) {
-            if reply.error == ZooKeeperError.unimplemented.rawValue { canReadMany = false }
-            guard reply.error == 0, let found = try? self.stamps(inMultiRead: reply.body), found.count == part.count
-            else { continue }
-            for (index, stamp) in zip(part, found) { stamps[index] = stamp }
+        let paths = keys.map { $0.placed(at: top) }
+        var stamps = try values(at: paths, among: keys.indices.filter { !large.contains(keys[$0]) }).map {
+            $0?.stat.stamp
         }
         // An ACL may forbid `getData` and allow `exists`.
         let rest = keys.indices.filter { stamps[$0] == nil }
-        let replies = try remote.exchange(rest.map { EnsembleRequest(.exists, keys[$0].placed(at: top)) })
+        let replies = try remote.exchange(rest.map { EnsembleRequest(.exists, paths[$0]) })
         for (index, reply) in zip(rest, replies) { stamps[index] = stat(in: reply)?.stamp }
         return stamps
     }
 
     package func read(_ visits: [NodeVisit]) throws(CopyFailure) -> [NodeReading] {
         let paths = visits.map { $0.key.placed(at: top) }
-        let replies = try remote.exchange(
-            paths.flatMap { [EnsembleRequest(.getData, $0), EnsembleRequest(.getACL, $0)] })
-        var readings = visits.indices.map { reading(of: visits[$0], from: replies[(2 * $0)...(2 * $0 + 1)]) }
+        // These come first, since they tell the sizes of the values.
+        let acls = try remote.exchange(paths.map { EnsembleRequest(.getACL, $0) })
         for (index, visit) in visits.enumerated() {
-            let data = replies[2 * index]
-            let isLarge = paths[index].count + data.body.remaining > CopyLimits.multiReadNodeBytesMax
-            if isLarge, data.error != ZooKeeperError.noNode.rawValue {
-                large.insert(visit.key)
-            } else {
-                large.remove(visit.key)
-            }
+            if isLarge(paths[index], acl: acls[index]) { large.insert(visit.key) } else { large.remove(visit.key) }
         }
+        let present = visits.indices.filter { acls[$0].error == 0 }
+        var data = try values(at: paths, among: present.filter { !large.contains(visits[$0].key) }).map { $0?.reply }
+        let rest = present.filter { data[$0] == nil }
+        let replies = try remote.exchange(rest.map { EnsembleRequest(.getData, paths[$0]) })
+        for (index, reply) in zip(rest, replies) { data[index] = reply }
+        var readings = visits.indices.map { reading(of: visits[$0], from: [data[$0] ?? acls[$0], acls[$0]]) }
         // Most nodes have no children, and an unreadable one does no harm if it is ephemeral.
         let questions = readings.indices.compactMap { index -> (index: Int, code: OpCode)? in
             switch readings[index] {
@@ -131,24 +120,6 @@ package final class EnsembleTree: TreeSource {
         return reply.error == 0 ? try? RemoteStat(&body) : nil
     }
 
-    /// Each result has a type, a flag for the end and an error. Then comes the reply, or the error once more.
-    private func stamps(inMultiRead body: JuteReader) throws(ByteError) -> [NodeStamp?] {
-        var body = body
-        var stamps: [NodeStamp?] = []
-        while true {
-            let type = try body.readInt()
-            if try body.readBool() { return stamps }
-            _ = try body.readInt()
-            if type == OpCode.getData.rawValue {
-                _ = try body.readOptionalBytes()
-                stamps.append(try RemoteStat(&body).stamp)
-            } else {
-                _ = try body.readInt()
-                stamps.append(nil)
-            }
-        }
-    }
-
     private func notice(in body: JuteReader) -> NodeNotice? {
         var body = body
         guard let kind = (try? body.readInt()).flatMap(NodeNotice.Kind.init), (try? body.readInt()) != nil,
@@ -158,5 +129,60 @@ package final class EnsembleTree: TreeSource {
         guard key == top || key.isBelow(top), key != EnsembleTree.builtInKey, !key.isBelow(EnsembleTree.builtInKey)
         else { return nil }
         return NodeNotice(kind, Key(Array(key.bytes.dropFirst(top.count))))
+    }
+
+    // MARK: Many values in one request
+
+    /// The reply is that of a `getData`, with other results after its end.
+    private typealias Value = (reply: EnsembleReply, stat: RemoteStat)
+
+    private func isLarge(_ path: Key, acl: EnsembleReply) -> Bool {
+        guard acl.error == 0, let stat = try? SourceNode.readACL(acl.body).stat else {
+            return acl.error != ZooKeeperError.noNode.rawValue
+        }
+        return path.count + Int(stat.valueBytes) > CopyLimits.multiReadNodeBytesMax
+    }
+
+    /// A request costs ZooKeeper far more than a small value, so `multiRead` pays even if only the `Stat` is wanted.
+    /// - Returns: one element for each path, which is `nil` if it was not asked for or has failed.
+    private func values(at paths: [Key], among indices: [Int]) throws(CopyFailure) -> [Value?] {
+        var values = [Value?](repeating: nil, count: paths.count)
+        guard !indices.isEmpty, try answersMultiRead() else { return values }
+        let parts = indices.parts(of: CopyLimits.nodesPerMultiRead)
+        let requests = parts.map { part in
+            EnsembleRequest.multi(part.map { EnsembleRequest(.getData, paths[$0]) }, as: .multiRead)
+        }
+        for (part, reply) in zip(parts, try remote.exchange(requests)) {
+            guard reply.error == 0, let found = try? results(in: reply), found.count == part.count else { continue }
+            for (index, value) in zip(part, found) { values[index] = value }
+        }
+        return values
+    }
+
+    /// The question goes alone, because a server closes the connection after a request that it does not know.
+    private func answersMultiRead() throws(CopyFailure) -> Bool {
+        if let knowsMultiRead { return knowsMultiRead }
+        let error = try remote.exchange([.multi([EnsembleRequest(.getData, top)], as: .multiRead)])[0].error
+        knowsMultiRead = error != ZooKeeperError.unimplemented.rawValue
+        return knowsMultiRead == true
+    }
+
+    /// Each result has a type, a flag for the end and an error. Then comes the reply, or the error once more.
+    private func results(in multiRead: EnsembleReply) throws(ByteError) -> [Value?] {
+        var rest = multiRead
+        var values: [Value?] = []
+        while true {
+            let type = try rest.body.readInt()
+            if try rest.body.readBool() { return values }
+            _ = try rest.body.readInt()
+            if type == OpCode.getData.rawValue {
+                let reply = rest
+                _ = try rest.body.readOptionalBytes()
+                values.append((reply, try RemoteStat(&rest.body)))
+            } else {
+                _ = try rest.body.readInt()
+                values.append(nil)
+            }
+        }
     }
 }

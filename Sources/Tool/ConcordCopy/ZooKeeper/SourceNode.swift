@@ -25,10 +25,10 @@ package struct SourceNode {
     private let value: [UInt8]?
     private let entries: [Entry]
     private let valueStat: RemoteStat
-    private let aclVersion: Int32
+    private let aclStat: RemoteStat
     private let childrenStat: RemoteStat
 
-    private struct Entry {
+    struct Entry {
         let permissions: Int32
         let scheme: [UInt8]
         let id: [UInt8]
@@ -53,18 +53,10 @@ package struct SourceNode {
     }
 
     private init(_ bodies: [JuteReader]) throws(ByteError) {
-        var (data, acl) = (bodies[0], bodies[1])
+        var data = bodies[0]
         value = try data.readOptionalBytes()
         valueStat = try RemoteStat(&data)
-        var entries: [Entry] = []
-        for _ in 0..<(try acl.readCount()) {
-            entries.append(
-                Entry(
-                    permissions: try acl.readInt(), scheme: try acl.readBytes(),
-                    id: try acl.readOptionalBytes() ?? []))
-        }
-        self.entries = entries
-        aclVersion = try RemoteStat(&acl).aclVersion
+        (entries, aclStat) = try Self.readACL(bodies[1])
         guard var names = bodies.dropFirst(2).first else {
             children = []
             childrenStat = valueStat
@@ -74,12 +66,26 @@ package struct SourceNode {
         childrenStat = try RemoteStat(&names)
     }
 
+    static func readACL(_ body: JuteReader) throws(ByteError) -> (entries: [Entry], stat: RemoteStat) {
+        var acl = body
+        var entries: [Entry] = []
+        for _ in 0..<(try acl.readCount()) {
+            entries.append(
+                Entry(
+                    permissions: try acl.readInt(), scheme: try acl.readBytes(),
+                    id: try acl.readOptionalBytes() ?? []))
+        }
+        return (entries, try RemoteStat(&acl))
+    }
+
     package var isEphemeral: Bool { valueStat.isEphemeral && children.isEmpty }
     var childrenCount: Int { max(Int(childrenStat.childrenCount), 0) }
 
     var stamp: NodeStamp {
         var stamp = valueStat.stamp
-        stamp.aclVersion = aclVersion
+        stamp.aclVersion = aclStat.aclVersion
+        // A node that was created anew between the two replies must not look unchanged to the next sweep.
+        stamp.created = min(stamp.created, aclStat.stamp.created)
         return stamp
     }
 
@@ -93,7 +99,7 @@ package struct SourceNode {
         node.createdAt = UInt64(valueStat.createdAt)
         node.modifiedAt = UInt64(valueStat.modifiedAt)
         node.version = valueStat.version
-        node.aclVersion = aclVersion
+        node.aclVersion = aclStat.aclVersion
         // ZooKeeper shows twice the number of creations minus the number of children, which overflows from 2³⁰ on.
         node.nextSequence = UInt64(UInt32(bitPattern: childrenStat.childVersion &+ childrenStat.childrenCount) / 2)
         return node
@@ -130,7 +136,7 @@ package struct SourceNode {
 struct RemoteStat {
     let stamp: NodeStamp
     let createdAt, modifiedAt, owner: Int64
-    let version, childVersion, aclVersion, childrenCount: Int32
+    let version, childVersion, aclVersion, valueBytes, childrenCount: Int32
 
     init(_ reader: inout JuteReader) throws(ByteError) {
         let (created, modified) = (try reader.readLong(), try reader.readLong())
@@ -140,7 +146,7 @@ struct RemoteStat {
         childVersion = try reader.readInt()
         aclVersion = try reader.readInt()
         owner = try reader.readLong()
-        _ = try reader.readInt()
+        valueBytes = try reader.readInt()
         childrenCount = try reader.readInt()
         stamp = NodeStamp(created: created, modified: modified, aclVersion: aclVersion, listed: try reader.readLong())
     }

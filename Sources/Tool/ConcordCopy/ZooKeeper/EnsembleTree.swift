@@ -1,3 +1,4 @@
+internal import ConcordBytes
 package import ConcordModel
 internal import ConcordZooKeeper
 
@@ -9,8 +10,11 @@ package final class EnsembleTree: TreeSource {
     package let top: Key
     /// The connection that has the watch.
     private var watched: Int?
-    /// ZooKeeper has recursive watches from release 3.6 on.
+    /// ZooKeeper has recursive watches and `multiRead` from release 3.6 on.
     private var canWatch = true
+    private var knowsMultiRead: Bool?
+    /// The nodes that were too large for a `multiRead` when they were last read.
+    private var large: Set<Key> = []
 
     package init(_ remote: any RemoteEnsemble, top: Key) {
         self.remote = remote
@@ -38,14 +42,30 @@ package final class EnsembleTree: TreeSource {
     }
 
     package func stamps(of keys: [Key]) throws(CopyFailure) -> [NodeStamp?] {
-        try remote.exchange(keys.map { EnsembleRequest(.exists, $0.placed(at: top)) }).map { stat(in: $0)?.stamp }
+        let paths = keys.map { $0.placed(at: top) }
+        var stamps = try values(at: paths, among: keys.indices.filter { !large.contains(keys[$0]) }).map {
+            $0?.stat.stamp
+        }
+        // An ACL may forbid `getData` and allow `exists`.
+        let rest = keys.indices.filter { stamps[$0] == nil }
+        let replies = try remote.exchange(rest.map { EnsembleRequest(.exists, paths[$0]) })
+        for (index, reply) in zip(rest, replies) { stamps[index] = stat(in: reply)?.stamp }
+        return stamps
     }
 
     package func read(_ visits: [NodeVisit]) throws(CopyFailure) -> [NodeReading] {
         let paths = visits.map { $0.key.placed(at: top) }
-        let replies = try remote.exchange(
-            paths.flatMap { [EnsembleRequest(.getData, $0), EnsembleRequest(.getACL, $0)] })
-        var readings = visits.indices.map { reading(of: visits[$0], from: replies[(2 * $0)...(2 * $0 + 1)]) }
+        // These come first, since they tell the sizes of the values.
+        let acls = try remote.exchange(paths.map { EnsembleRequest(.getACL, $0) })
+        for (index, visit) in visits.enumerated() {
+            if isLarge(paths[index], acl: acls[index]) { large.insert(visit.key) } else { large.remove(visit.key) }
+        }
+        let present = visits.indices.filter { acls[$0].error == 0 }
+        var data = try values(at: paths, among: present.filter { !large.contains(visits[$0].key) }).map { $0?.reply }
+        let rest = present.filter { data[$0] == nil }
+        let replies = try remote.exchange(rest.map { EnsembleRequest(.getData, paths[$0]) })
+        for (index, reply) in zip(rest, replies) { data[index] = reply }
+        var readings = visits.indices.map { reading(of: visits[$0], from: [data[$0] ?? acls[$0], acls[$0]]) }
         // Most nodes have no children, and an unreadable one does no harm if it is ephemeral.
         let questions = readings.indices.compactMap { index -> (index: Int, code: OpCode)? in
             switch readings[index] {
@@ -109,5 +129,60 @@ package final class EnsembleTree: TreeSource {
         guard key == top || key.isBelow(top), key != EnsembleTree.builtInKey, !key.isBelow(EnsembleTree.builtInKey)
         else { return nil }
         return NodeNotice(kind, Key(Array(key.bytes.dropFirst(top.count))))
+    }
+
+    // MARK: Many values in one request
+
+    /// The reply is that of a `getData`, with other results after its end.
+    private typealias Value = (reply: EnsembleReply, stat: RemoteStat)
+
+    private func isLarge(_ path: Key, acl: EnsembleReply) -> Bool {
+        guard acl.error == 0, let stat = try? SourceNode.readACL(acl.body).stat else {
+            return acl.error != ZooKeeperError.noNode.rawValue
+        }
+        return path.count + Int(stat.valueBytes) > CopyLimits.multiReadNodeBytesMax
+    }
+
+    /// A request costs ZooKeeper far more than a small value, so `multiRead` pays even if only the `Stat` is wanted.
+    /// - Returns: one element for each path, which is `nil` if it was not asked for or has failed.
+    private func values(at paths: [Key], among indices: [Int]) throws(CopyFailure) -> [Value?] {
+        var values = [Value?](repeating: nil, count: paths.count)
+        guard !indices.isEmpty, try answersMultiRead() else { return values }
+        let parts = indices.parts(of: CopyLimits.nodesPerMultiRead)
+        let requests = parts.map { part in
+            EnsembleRequest.multi(part.map { EnsembleRequest(.getData, paths[$0]) }, as: .multiRead)
+        }
+        for (part, reply) in zip(parts, try remote.exchange(requests)) {
+            guard reply.error == 0, let found = try? results(in: reply), found.count == part.count else { continue }
+            for (index, value) in zip(part, found) { values[index] = value }
+        }
+        return values
+    }
+
+    /// The question goes alone, because a server closes the connection after a request that it does not know.
+    private func answersMultiRead() throws(CopyFailure) -> Bool {
+        if let knowsMultiRead { return knowsMultiRead }
+        let error = try remote.exchange([.multi([EnsembleRequest(.getData, top)], as: .multiRead)])[0].error
+        knowsMultiRead = error != ZooKeeperError.unimplemented.rawValue
+        return knowsMultiRead == true
+    }
+
+    /// Each result has a type, a flag for the end and an error. Then comes the reply, or the error once more.
+    private func results(in multiRead: EnsembleReply) throws(ByteError) -> [Value?] {
+        var rest = multiRead
+        var values: [Value?] = []
+        while true {
+            let type = try rest.body.readInt()
+            if try rest.body.readBool() { return values }
+            _ = try rest.body.readInt()
+            if type == OpCode.getData.rawValue {
+                let reply = rest
+                _ = try rest.body.readOptionalBytes()
+                values.append((reply, try RemoteStat(&rest.body)))
+            } else {
+                _ = try rest.body.readInt()
+                values.append(nil)
+            }
+        }
     }
 }

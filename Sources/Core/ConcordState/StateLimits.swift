@@ -1,5 +1,7 @@
 /// The state machine's fixed, non-configurable limits.
 package enum StateLimits {
+    /// An event remembers the digest of a version of this size. Hashing a smaller one again costs little more.
+    static let largeBodyBytes = 512
     /// The per-node overhead counted towards `stateBytesMax`, in addition to key and value.
     package static let nodeBytes: UInt64 = 64
     /// What a node takes in memory beyond that. It counts only towards the room.

@@ -6,12 +6,15 @@ typealias RehashedRecord = (digest: UInt128, bytes: Int)
 /// A record of a replicated table, as `StateRecordCursor` sees it.
 protocol StateRecord {
     var rehashed: RehashedRecord { get }
+    /// The digest, computed afresh from everything that `encode` writes.
+    var imageDigest: UInt128 { get }
     /// False for a record that loading an image rebuilds.
     var isInImage: Bool { get }
     func encode(into writer: inout ByteWriter)
 }
 
 extension StateRecord {
+    var imageDigest: UInt128 { rehashed.digest }
     var isInImage: Bool { true }
 }
 
@@ -29,6 +32,12 @@ extension DirectoryRecord: StateRecord {
 extension RetainedEvent: StateRecord {
     var rehashed: RehashedRecord {
         (StateHash.recomputed(self), (after?.bytes.count ?? 0) + (before?.bytes.count ?? 0))
+    }
+
+    /// The buffer that a put wrote is hashed where the image has it: in the key's next event, or in its node.
+    var imageDigest: UInt128 {
+        guard let writtenDigest else { return StateHash.recomputed(self) }
+        return StateHash.digest(of: self, after: writtenDigest, before: StateHash.replacedDigest(self))
     }
 }
 

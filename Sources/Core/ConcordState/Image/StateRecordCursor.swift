@@ -91,7 +91,9 @@ extension StateRecordCursor {
         }
 
         fileprivate mutating func visit(_ record: some StateRecord) {
-            add(rehash(record))
+            guard writer != nil else { return add(rehash(record)) }
+            recordsCount += 1
+            add(record.imageDigest)
             writer?.write(record: record)
         }
 

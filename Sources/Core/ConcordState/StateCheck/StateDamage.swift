@@ -35,6 +35,11 @@ extension StateMachine {
         return true
     }
 
+    /// Flips a bit in the key or value that a retained put wrote, without updating the state hash.
+    package mutating func damageWrittenVersion(at position: UInt64, byte offset: Int) {
+        tree.history.damageWritten(tree.history.events.first + position, byte: offset)
+    }
+
     /// Flips a bit in the first outcome stored for an origin, without an effect on deduplication.
     /// - Returns: false if there is no such outcome.
     package mutating func damageFirstOutcome() -> Bool { idempotency.origins.damageFirstOutcome() }

@@ -27,12 +27,26 @@ struct RetainedEvent: Blankable {
     var previousOfParent: UInt64
     /// If `changesChildren` is set, the parent's child counters before the event.
     let parentBefore: ChildCounters
-    let ownChildRevision: UInt64
-    let ownChildVersion: UInt64
+    /// A deletion keeps `ownBefore` here, and a put keeps `writtenDigest`.
+    private(set) var detail: (low: UInt64, high: UInt64)
 
     /// For a deletion, the node's own final child counters.
     var ownBefore: ChildCounters {
-        ChildCounters(childRevision: ownChildRevision, childVersion: ownChildVersion, childrenCount: 0)
+        isDeletion ? ChildCounters(childRevision: detail.low, childVersion: detail.high, childrenCount: 0) : .none
+    }
+
+    /// The digest of the version that a put wrote, if that is large. It is stored under the body's `outline`, so it
+    /// comes out wrong if `after` has been damaged.
+    var writtenDigest: UInt128? {
+        guard let after, after.isLarge else { return nil }
+        return UInt128(detail.high) << 64 | UInt128(detail.low ^ after.outline)
+    }
+
+    /// Sets the digests from those of the versions that the event wrote and replaced, which are 0 if there is none.
+    @inline(__always) mutating func seal(written: UInt128, replaced: UInt128) {
+        digest = StateHash.digest(of: self, after: written, before: replaced)
+        guard after?.isLarge == true, let outline = after?.outline else { return }
+        detail = (UInt64(truncatingIfNeeded: written) ^ outline, UInt64(written >> 64))
     }
 
     var isCreation: Bool { before == nil }
@@ -63,8 +77,7 @@ extension RetainedEvent {
             revision: revision, wallMilliseconds: wallMilliseconds, after: after, cause: cause, isCounted: isCounted,
             changesChildren: changesChildren, before: before, createRevision: createRevision, version: version,
             previousRevision: previousRevision, previousOfKey: previousOfKey, previousOfParent: previousOfParent,
-            parentBefore: parentBefore, ownChildRevision: ownBefore.childRevision,
-            ownChildVersion: ownBefore.childVersion)
+            parentBefore: parentBefore, detail: (ownBefore.childRevision, ownBefore.childVersion))
     }
 }
 
@@ -83,7 +96,7 @@ struct EventHistory: Sendable {
 
     /// Adds an event with the digests of the node versions that it wrote and replaced, which are 0 if there is none.
     @inline(__always) mutating func append(_ event: consuming RetainedEvent, after: UInt128, before: UInt128) {
-        event.digest = StateHash.digest(of: event, after: after, before: before)
+        event.seal(written: after, replaced: before)
         append(consume event)
     }
 
@@ -112,7 +125,7 @@ struct EventHistory: Sendable {
         digest &+= events.update(number) { event in
             let replaced = event.digest
             event.after = body
-            event.digest = StateHash.digest(of: event, after: written, before: replaced)
+            event.seal(written: written, replaced: replaced)
             return event.digest &- replaced
         }
     }
@@ -126,6 +139,11 @@ struct EventHistory: Sendable {
             return event.digest &- before
         }
         digest &+= change
+    }
+
+    /// Corrupts the version that a put wrote, for testing. The next event or the node keeps an intact one.
+    mutating func damageWritten(_ number: UInt64, byte offset: Int) {
+        events.update(number) { $0.after?.flipBit(ofByte: offset) }
     }
 
     mutating func removeFirst() {

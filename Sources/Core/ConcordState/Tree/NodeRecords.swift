@@ -108,6 +108,15 @@ struct Body: Sendable {
     /// Whether a write of this node needs no look at leases, deadlines or services.
     var isPlain: Bool { !hasLease && !hasAttributes && !mayBeInstance }
 
+    var isLarge: Bool { bytes.count >= StateLimits.largeBodyBytes }
+
+    /// A checksum of the key, the lengths and the flags.
+    var outline: UInt64 {
+        let flags: UInt32 = (hasValue ? 1 : 0) | (hasLease ? 2 : 0) | (hasAttributes ? 4 : 0)
+        let key = CRC32C.checksum(bytes, in: 0..<keyCount, seed: flags << 16 | UInt32(keyCount16))
+        return UInt64(bytes.count) << 32 | UInt64(key)
+    }
+
     /// Valid if `hasAttributes` is set. It stays within the buffer even if memory is corrupt, so that a scrub can report.
     var attributesRange: Range<Int> {
         let end = leaseOffset - 2

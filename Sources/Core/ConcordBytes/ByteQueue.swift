@@ -5,8 +5,10 @@
 @usableFromInline package struct ByteQueue: Sendable {
     @usableFromInline var writer = ByteWriter()
     @usableFromInline package var head = 0
+    @usableFromInline let keptBytes: Int
 
-    @inlinable package init() {}
+    /// - Parameter keptBytes: the largest capacity that the queue keeps when it empties.
+    @inlinable package init(keeping keptBytes: Int = 1 << 16) { self.keptBytes = keptBytes }
 
     /// The consumed bytes, followed by the queued ones from `head` on.
     @inlinable package var storage: [UInt8] {
@@ -42,7 +44,7 @@
         precondition(count >= 0 && count <= self.count, "more bytes were consumed than are queued")
         head += count
         if head == storage.count {
-            storage.removeAll(keepingCapacity: storage.capacity <= 1 << 16)
+            storage.removeAll(keepingCapacity: storage.capacity <= keptBytes)
             head = 0
         } else if head > 1 << 16 && head > storage.count / 2 {
             storage.removeFirst(head)

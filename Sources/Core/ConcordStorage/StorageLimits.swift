@@ -34,6 +34,10 @@ package enum StorageLimits {
     /// The bytes of a snapshot written between fsyncs. The log shares the disk, and a larger fsync would stall it.
     /// Writers and readers release the page cache behind them in steps of this size.
     package static let snapshotSyncBytes = 4 << 20
+    /// Large pieces are gathered into aligned writes of this size, which can bypass the page cache.
+    package static let snapshotWriteBytes = snapshotSyncBytes / 4
+    /// A smaller piece is written at once, unless others wait before it. Only a small snapshot has such pieces.
+    package static let snapshotGatheredBytesMin = 64 << 10
     /// The number of snapshots to keep: the newest, and a fallback in case it becomes unreadable.
     package static let snapshotsKept = 2
 }

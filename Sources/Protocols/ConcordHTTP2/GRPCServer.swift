@@ -201,8 +201,9 @@ package import ConcordBytes
                 preconditionFailure("a stream has gone between the head and the payload of its frame")
             }
             // A buffer that doubles frame by frame would copy a long message once more.
-            if responder.outputCount > payload.count, output.count < 4096 {
-                output.storage.reserveCapacity(output.storage.count + min(responder.outputCount, limit) + payload.count)
+            let wanted = output.storage.count + min(responder.outputCount, limit - output.count)
+            if responder.outputCount > payload.count, wanted > output.storage.capacity {
+                output.storage.reserveCapacity(max(wanted + payload.count, 2 * output.storage.count))
             }
             responder.produce(payload.count, into: &output)
         }

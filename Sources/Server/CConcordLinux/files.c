@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/fs.h>
+#include <linux/magic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <stdio.h>
@@ -92,6 +93,39 @@ int concord_pwrite_all(int descriptor, const void *bytes, size_t count, int64_t 
         done += (size_t)put;
     }
     return 0;
+}
+
+enum { PAGE_BYTES = 4096, DIRECT_BYTES_MAX = 1 << 20 };
+
+int concord_suits_direct_writes(int descriptor) {
+    struct statfs status;
+    return sysconf(_SC_PAGESIZE) == PAGE_BYTES && fstatfs(descriptor, &status) == 0 && status.f_bsize <= PAGE_BYTES
+        && (status.f_type == EXT4_SUPER_MAGIC || status.f_type == XFS_SUPER_MAGIC);
+}
+
+// O_DIRECT needs aligned memory.
+static int pwrite_aligned(int descriptor, const uint8_t *bytes, size_t count, int64_t offset) {
+    size_t capacity = count < DIRECT_BYTES_MAX ? count : DIRECT_BYTES_MAX;
+    void *aligned = aligned_alloc(PAGE_BYTES, capacity);
+    int result = aligned ? 0 : -ENOMEM;
+    for (size_t done = 0; result == 0 && done < count; done += capacity) {
+        size_t part = count - done < capacity ? count - done : capacity;
+        memcpy(aligned, bytes + done, part);
+        result = concord_pwrite_all(descriptor, aligned, part, offset + (int64_t)done);
+    }
+    free(aligned);
+    return result;
+}
+
+int concord_pwrite_direct(int descriptor, const void *bytes, size_t count, int64_t offset) {
+    int flags = count > 0 && count % PAGE_BYTES == 0 && offset % PAGE_BYTES == 0 ? fcntl(descriptor, F_GETFL) : -1;
+    if (flags >= 0 && fcntl(descriptor, F_SETFL, flags | O_DIRECT) == 0) {
+        int result = pwrite_aligned(descriptor, bytes, count, offset);
+        if (fcntl(descriptor, F_SETFL, flags) < 0) return -errno;
+        // EINVAL refuses the alignment. An error of the device is never retried.
+        if (result != -EINVAL) return result;
+    }
+    return concord_pwrite_all(descriptor, bytes, count, offset);
 }
 
 int concord_write_all(int descriptor, const void *bytes, size_t count) {

@@ -13,6 +13,8 @@ enum {
     OUTPUT_BYTES_MAX = 256 << 10,
     // A larger output buffer is freed once it is empty, because a connection may then be idle for hours.
     OUTPUT_BYTES_KEPT = 2 << 10,
+    // The header, nonce and tag of a record, with any of the offered ciphers.
+    RECORD_OVERHEAD_BYTES = 32,
     // This many sessions keep their 34 KiB of record buffers. The others allocate them for each record.
     CACHING_SESSIONS_MAX = 256,
     // The names of more authorities are not sent to clients, to keep the handshake small.
@@ -57,17 +59,20 @@ static int read_memory(BIO *bio, char *bytes, size_t capacity, size_t *count) {
     return 1;
 }
 
+static int grow_output(concord_tls_session *session, size_t capacity) {
+    char *grown = realloc(session->output, capacity);
+    if (!grown) return 0;
+    session->output = grown;
+    session->output_capacity = capacity;
+    return 1;
+}
+
 static int write_memory(BIO *bio, const char *bytes, size_t count, size_t *written) {
     concord_tls_session *session = BIO_get_data(bio);
     BIO_clear_retry_flags(bio);
     size_t end = session->output_end + count;
     if (end > OUTPUT_BYTES_MAX) return 0;
-    if (end > session->output_capacity) {
-        char *grown = realloc(session->output, 2 * end);
-        if (!grown) return 0;
-        session->output = grown;
-        session->output_capacity = 2 * end;
-    }
+    if (end > session->output_capacity && !grow_output(session, 2 * end)) return 0;
     memcpy(session->output + session->output_end, bytes, count);
     session->output_end = end;
     *written = count;
@@ -266,6 +271,9 @@ int concord_tls_read(concord_tls_session *session, void *bytes, int capacity) {
 }
 
 int concord_tls_write(concord_tls_session *session, const void *bytes, int count) {
+    // A buffer that grew record by record would copy the earlier records again.
+    size_t end = session->output_end + count + (count / SSL3_RT_MAX_PLAIN_LENGTH + 1) * RECORD_OVERHEAD_BYTES;
+    if (end > session->output_capacity && !grow_output(session, end)) return CONCORD_TLS_FAILED;
     return SSL_write(session->ssl, bytes, count) == count ? count : CONCORD_TLS_FAILED;
 }
 

@@ -12,6 +12,9 @@ package enum ServerLimits {
     static let joinerUnheardMilliseconds: UInt64 = 5_000
     /// How often a member with a full disk checks whether space has been freed.
     static let fullDiskRetryMilliseconds: Int32 = 500
+    /// A write of this size bypasses the page cache. A member syncs what it writes and seldom reads it again, so the
+    /// kernel would allocate, fill and free each page for nothing.
+    static let directWriteBytesMin = 16 << 10
     /// How often a member checks that its data directory is still there.
     static let directoryCheckMilliseconds: Int32 = 500
     /// How often a member measures its memory and disk, and how often it looks at its memory while it starts.
@@ -59,6 +62,8 @@ package enum ServerLimits {
     package static let peerFrameBytesMax = RaftLimits.payloadBytesMax + 2 * RaftLimits.appendBytesMax
     /// The size of the send queue per peer. On overflow the connection is dropped, and Raft retransmits as needed.
     package static let peerQueueBytesMax = 64 << 20
+    /// The capacity that the empty buffer of a peer's connection keeps, so that it need not grow again for each batch.
+    static let peerBufferBytesKept = 1 << 20
     /// The range of a `SendWindow`. The least is one record of TLS, and the most is Linux's largest buffer by default.
     static let peerWindowBytes = (16 << 10)...(4 << 20)
     /// The most that waits in a socket however wide its link is, because a link can become narrow at any moment.

@@ -139,6 +139,20 @@ package struct File: ~Copyable, Sendable {
         _ = try checked(result, "write \(name)")
     }
 
+    /// Whether the file system is one on which `writeDirectly` and `write` may be mixed.
+    package var suitsDirectWrites: Bool { concord_suits_direct_writes(descriptor.number) != 0 }
+
+    /// Like `write`, but a range of whole pages bypasses the page cache. It still needs a sync to be durable. No other
+    /// thread may use this file meanwhile.
+    package func writeDirectly(_ bytes: [UInt8], at offset: Int) throws(SystemError) {
+        precondition(offset >= 0, "negative write offset")
+        // Safe: the buffer outlives the call and its length is passed with it.
+        let result = unsafe bytes.withUnsafeBytes {
+            unsafe concord_pwrite_direct(descriptor.number, $0.baseAddress, $0.count, Int64(offset))
+        }
+        _ = try checked(result, "write \(name)")
+    }
+
     /// Calls fdatasync, which makes the data and the file size durable. Do not retry after an error, because it is then
     /// unknown which data reached the disk.
     package func synchronizeData() throws(SystemError) {

@@ -114,12 +114,12 @@ package struct SnapshotWorker<Storage: Disk> {
     // MARK: Writing
 
     private mutating func continueMaking(_ results: inout [SnapshotResult]) throws(StorageError) {
-        guard var making else { return }
+        // With a second reference, each piece would copy the buffer of the writer.
+        guard var making = making.take() else { return }
         do throws(StorageError) {
             try continueMaking(&making, &results)
         } catch {
             guard case .full = error else { throw error }
-            self.making = nil
             try making.writer.discard()
             results.append(.noSpaceToWrite)
         }
@@ -134,12 +134,10 @@ package struct SnapshotWorker<Storage: Disk> {
         }
         guard making.image.isSound else {
             try making.writer.discard()
-            self.making = nil
             results.append(.unsound(making.position))
             return
         }
         let stored = try making.writer.finish()
-        self.making = nil
         keep(stored, &results)
         results.append(.written(stored))
     }

@@ -54,27 +54,27 @@ struct GroupLayout: Equatable, Sendable {
     /// Lays out `stream` in blocks of the newest version. `stream` must start with the first block's marker.
     static func blocks(of stream: [UInt8], trailingZeroBlocks: Int) -> [UInt8] {
         let count = newest.blocks(streamBytes: stream.count - GroupHeader.Mark.bytes) + trailingZeroBlocks
-        var blocks = ByteWriter(capacity: count * StorageLimits.blockBytes)
+        var blocks = [UInt8](repeating: 0, count: count * StorageLimits.blockBytes)
         var position = 0
         var sector = 0
         while position < stream.count {
-            let end = (sector + 1) * sectorBytes - 1
-            if sector > 0, sector % sectorsPerBlock == 0 {
-                blocks.write(GroupHeader.Mark.continuation)
-                blocks.write(UInt32(sector / sectorsPerBlock))
-            } else if sector > 0 {
-                blocks.write(sectorMarker)
+            blocks.overwrite(at: sector * sectorBytes) { space in
+                var room = sectorBytes - 1
+                if sector > 0, sector % sectorsPerBlock == 0 {
+                    space.write(GroupHeader.Mark.continuation)
+                    space.write(UInt32(sector / sectorsPerBlock))
+                    room -= GroupHeader.Mark.bytes
+                } else if sector > 0 {
+                    space.write(sectorMarker)
+                    room -= 1
+                }
+                space.writeRaw(stream, in: position..<min(stream.count, position + room))
+                position += room
             }
-            let share = min(stream.count - position, end - blocks.count)
-            blocks.writeRaw(stream, in: position..<position + share)
-            if blocks.count < end { blocks.writeRaw([UInt8](repeating: 0, count: end - blocks.count)) }
-            blocks.write(sectorMarker)
-            position += share
             sector += 1
+            blocks[sector * sectorBytes - 1] = sectorMarker
         }
-        blocks.pad(to: StorageLimits.blockBytes)
-        blocks.writeRaw([UInt8](repeating: 0, count: trailingZeroBlocks * StorageLimits.blockBytes))
-        return blocks.bytes
+        return blocks
     }
 
     // MARK: Reading

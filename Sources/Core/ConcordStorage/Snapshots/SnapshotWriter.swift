@@ -59,7 +59,8 @@ struct SnapshotOutput<Storage: Disk> {
     private let temporary: String
     private var disk: Storage
     private var file: DiskFile?
-    private var unsynchronizedBytes = 0
+    /// The last of `bytes`, which wait for the next multiple of `snapshotWriteBytes`.
+    private var gathered: [UInt8] = []
     /// Cleared permanently by the first failure.
     private var isUsable = true
 
@@ -75,24 +76,32 @@ struct SnapshotOutput<Storage: Disk> {
 
     mutating func write(_ content: [UInt8]) throws(StorageError) {
         try use { (output, file) throws(DiskError) in
+            let isGathered = !output.gathered.isEmpty || content.count >= StorageLimits.snapshotGatheredBytesMin
             var rest = content[...]
             while !rest.isEmpty {
-                let part = rest.prefix(StorageLimits.snapshotSyncBytes - output.unsynchronizedBytes)
-                try output.disk.write([UInt8](part), to: file, at: output.bytes)
+                let part = rest.prefix(
+                    StorageLimits.snapshotWriteBytes - output.bytes % StorageLimits.snapshotWriteBytes)
+                output.gathered.append(contentsOf: part)
                 output.bytes += part.count
-                output.unsynchronizedBytes += part.count
                 rest = rest.dropFirst(part.count)
-                guard output.unsynchronizedBytes == StorageLimits.snapshotSyncBytes else { continue }
+                if !isGathered || output.bytes % StorageLimits.snapshotWriteBytes == 0 { try output.flush(to: file) }
+                guard output.bytes % StorageLimits.snapshotSyncBytes == 0 else { continue }
                 try output.disk.synchronize(file)
                 output.disk.releaseCache(of: file, count: output.bytes)
-                output.unsynchronizedBytes = 0
             }
         }
+    }
+
+    private mutating func flush(to file: DiskFile) throws(DiskError) {
+        guard !gathered.isEmpty else { return }
+        try disk.write(gathered, to: file, at: bytes - gathered.count)
+        gathered.removeAll(keepingCapacity: true)
     }
 
     /// Syncs and closes the file, so that later reads return what is on the device.
     mutating func close() throws(StorageError) {
         try use { (output, file) throws(DiskError) in
+            try output.flush(to: file)
             try output.disk.synchronize(file)
             output.disk.close(file)
         }

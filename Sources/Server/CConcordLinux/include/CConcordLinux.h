@@ -85,6 +85,10 @@ int concord_is_inode(int descriptor, uint64_t device, uint64_t inode);
 int64_t concord_pread(int descriptor, void *bytes, size_t count, int64_t offset);
 // Writes everything or fails.
 int concord_pwrite_all(int descriptor, const void *bytes, size_t count, int64_t offset);
+// Whether the file is on ext4 or XFS, with pages of 4 KiB. Elsewhere, O_DIRECT has other guarantees or none.
+int concord_suits_direct_writes(int descriptor);
+// Like `concord_pwrite_all`, but past the page cache if the range is whole pages and the file allows it.
+int concord_pwrite_direct(int descriptor, const void *bytes, size_t count, int64_t offset);
 int concord_write_all(int descriptor, const void *bytes, size_t count);
 int64_t concord_read(int descriptor, void *bytes, size_t count);
 int concord_fdatasync(int descriptor);

@@ -27,7 +27,7 @@ final class InboundPeerConnection {
     var heardAt: UInt64 = 0
     private let tls: ServerTLS.Port?
     private var handshake: Handshake
-    private var input = ByteQueue()
+    private var input = ByteQueue(keeping: ServerLimits.peerBufferBytesKept)
     private var inbox = PeerInbox(messageBytesMax: ServerLimits.peerFrameBytesMax)
     private var output = ByteQueue()
 

@@ -21,7 +21,7 @@ final class OutboundPeerConnection {
     private var handshake: Handshake?
     private var input = ByteQueue()
     /// The frames that are next. While the link keeps up, messages come here without passing through `outbox`.
-    private var output = ByteQueue()
+    private var output = ByteQueue(keeping: ServerLimits.peerBufferBytesKept)
     private(set) var outbox = PeerOutbox(featureLevel: 0)
     private var window = SendWindow()
     /// The socket's limit of unsent bytes; 0 until it is set.

@@ -31,7 +31,13 @@ package struct FileDisk: Disk, Sendable {
 
     package mutating func write(_ bytes: [UInt8], to file: DiskFile, at offset: Int) throws(DiskError) {
         let file = files[file]
-        try OpenFileTable.withDiskErrors { () throws(SystemError) in try file.file.write(bytes, at: offset) }
+        try OpenFileTable.withDiskErrors { () throws(SystemError) in
+            if bytes.count >= ServerLimits.directWriteBytesMin, file.suitsDirectWrites {
+                try file.file.writeDirectly(bytes, at: offset)
+            } else {
+                try file.file.write(bytes, at: offset)
+            }
+        }
     }
 
     package mutating func synchronize(_ file: DiskFile) throws(DiskError) {

@@ -6,8 +6,10 @@ internal import Synchronization
 struct OpenFileTable: Sendable {
     final class OpenFile: Sendable {
         let file: File
+        let suitsDirectWrites: Bool
 
         init(_ file: consuming File) {
+            suitsDirectWrites = file.suitsDirectWrites
             self.file = file
         }
     }

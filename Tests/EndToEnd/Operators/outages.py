@@ -31,14 +31,20 @@ def main(options: Namespace) -> None:
     for fault in (killed, paused, partitioned):
         patient.suffer(fault, "member_down")
     cut_from_leader(patient)
-    for _ in range(5):
-        leader = patient.leader()
-        leader.process.kill()
-        leader.start()
-    until(lambda: "[elections_frequent]" in patient.doctor(), patient.doctor, 5)
+    crash_leaders(patient)
     with curing(patient.findings, "elections_frequent", "Look for crashes", seconds=70):
         print("five leaders that crash in a row are named, although each forgets what it has seen")
     patient.await_health()
+
+
+def crash_leaders(patient: Patient) -> None:
+    """The followers restart too, sooner than a periodic report could tell each what the others have seen."""
+    for _ in range(5):
+        for choose in (patient.leader, patient.follower):
+            member = choose()
+            member.process.kill()
+            member.start()
+    until(lambda: "[elections_frequent]" in patient.doctor(), patient.doctor, 5)
 
 
 def cut_from_leader(patient: Patient) -> None:

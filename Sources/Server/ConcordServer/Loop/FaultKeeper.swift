@@ -19,6 +19,7 @@ final class FaultKeeper {
     /// The rounds in a row in which each held. Unlike times, they do not pass while the process is frozen.
     private var hungRounds = 0
     private var unreadyRounds = 0
+    private var present: [MemberFault] = []
     private var silentMachines: MemberFault?
     private var isCountingMachines = false
     /// When each finding that still holds is logged again.
@@ -51,13 +52,23 @@ final class FaultKeeper {
         faults += logged + peerTroubles.map { MemberFault($0, at: name) }
         faults += MemberFault.shortages(of: gateway, namesTokens: false)
         if gateway.member.isHealthy, let silentMachines { faults.append(silentMachines) }
-        let report = HealthReport(wallMilliseconds: gateway.wallMilliseconds, checkedMilliseconds: age, faults: faults)
-        member.step(.examined(report))
+        present = faults
+        report(to: member)
 
         guard now >= nextDiagnosis else { return }
         nextDiagnosis = now + ServerLimits.diagnosisMilliseconds
         countMachines(in: replica.state, gateway)
         logFindings(of: member, except: logged.map(\.id))
+    }
+
+    /// A member that has restarted remembers no failed leaders, and those that do may crash before their next report.
+    func greetPeer(of member: Member) {
+        if member.withReplica({ $0.lostLeadersCount }) > 0 { report(to: member) }
+    }
+
+    private func report(to member: Member) {
+        let (wall, age) = (member.gateway.wallMilliseconds, check.age(now: member.gateway.now))
+        member.step(.examined(HealthReport(wallMilliseconds: wall, checkedMilliseconds: age, faults: present)))
     }
 
     private func countMachines(in state: StateMachine, _ gateway: Gateway) {

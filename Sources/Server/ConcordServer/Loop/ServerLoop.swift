@@ -271,7 +271,9 @@ final class ServerLoop: MemberOwner {
         if exchange(&backlogs, with: peers.backlogs) != backlogs { member.step(.peerBacklogs(backlogs)) }
         peers.events.drain { event in
             switch event {
-            case .connected(let peer): member.step(.peerConnected(peer))
+            case .connected(let peer):
+                member.step(.peerConnected(peer))
+                faults.greetPeer(of: member)
             case .message(let sender, let message): member.receive(message, from: sender)
             case .sending(let peer): member.step(.peerSending(peer))
             case .lost(let peer): member.step(.peerLost(peer))

@@ -42,6 +42,15 @@ import Testing
         #expect(queue.take(queue.count) == model, "seed \(seed)")
     }
 
+    @Test func `an empty queue keeps its capacity up to the limit that it was given`() {
+        var queue = ByteQueue(keeping: 1 << 20)
+        for (count, isKept) in [(1 << 18, true), (1 << 21, false)] {
+            queue.append([UInt8](repeating: 1, count: count))
+            queue.consume(count)
+            #expect((queue.storage.capacity >= count) == isKept)
+        }
+    }
+
     @Test func `the space of consumed bytes is reclaimed`() {
         var queue = ByteQueue()
         queue.append([1])

@@ -18,6 +18,16 @@ import Testing
         #expect(CRC32C.checksum(readCommand) == 0xD996_3A56)
     }
 
+    @Test func `checksums in stripes match those from tables at every length`() {
+        var random = SeededRandom(seed: 1)
+        let bytes = (0..<2500).map { _ in UInt8(random.below(256)) }
+        for end in 0...bytes.count {
+            let (range, seed) = (end % 7..<end, UInt32(truncatingIfNeeded: random.next()))
+            #expect(
+                CRC32C.checksum(bytes, in: range, seed: seed) == CRC32C.portableChecksum(bytes, in: range, seed: seed))
+        }
+    }
+
     @Test(arguments: 1...100 as ClosedRange<UInt64>)
     func `checksums match a bit-by-bit implementation`(seed: UInt64) {
         var random = SeededRandom(seed: seed)

@@ -1,6 +1,8 @@
 /// The state machine's fixed, non-configurable limits.
 package enum StateLimits {
-    /// An event remembers the digest of a version of this size. Hashing a smaller one again costs little more.
+    /// From this level on, the digest of a large version takes its value in condensed form.
+    static let condensedFeatureLevel: UInt16 = 6
+    /// The size of a large version; hashing a smaller one costs little. It is a part of the format.
     static let largeBodyBytes = 512
     /// The per-node overhead counted towards `stateBytesMax`, in addition to key and value.
     package static let nodeBytes: UInt64 = 64

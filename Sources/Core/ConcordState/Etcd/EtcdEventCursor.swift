@@ -17,13 +17,17 @@ package struct EtcdEventCursor: Sendable {
 
     /// Passes one event, which must exist, and returns it if it concerns an etcd key.
     package mutating func advance() -> EtcdEvent? {
-        guard let number = numbers.popFirst(), events.read(number, { $0.body.isEtcd }) else { return nil }
+        guard let number = numbers.popFirst() else { return nil }
         let event = events[number]
+        guard event.body.isEtcd else { return nil }
         let current =
             event.after?.keyValue(created: event.createRevision, modified: event.revision, version: event.version)
             ?? EtcdKeyValue(
                 storage: event.body.bytes, keyEnd: event.body.keyCount, value: 0..<0, created: 0,
                 modified: event.revision, version: 0, lease: 0)
+        guard event.previousRevision == event.revision else {
+            return EtcdEvent(current, previous: event.replacedKeyValue)
+        }
         // A transaction may put a key and then delete it, or the reverse.
         var first = event
         while !event.isCreation, events.contains(first.previousOfKey), first.previousRevision == event.revision {

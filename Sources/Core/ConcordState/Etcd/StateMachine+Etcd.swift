@@ -115,9 +115,11 @@ extension StateMachine {
         for lease in step.leases where etcdLease(lease.id) == nil { _ = grant(id: lease.id, seconds: lease.seconds) }
         for entry in step.keys {
             revision = max(revision, Revision(entry.modified))
-            tree.setImported(entry.stored.bytes, to: entry, revision: revision.rawValue)
+            tree.setImported(entry.stored.bytes, to: entry, revision: revision.rawValue, change)
         }
-        for key in step.deletedKeys { tree.setImported(EtcdRange.stored(key), to: nil, revision: revision.rawValue) }
+        for key in step.deletedKeys {
+            tree.setImported(EtcdRange.stored(key), to: nil, revision: revision.rawValue, change)
+        }
         guard step.finalRevision > 0 else { return }
         revision = max(revision, Revision(step.finalRevision + 1))
         tree.etcd.compacted = max(tree.etcd.compacted, Int64(step.finalRevision + 1))
@@ -128,7 +130,9 @@ extension StateMachine {
 extension Tree {
     var hasEtcdTombstones: Bool { tombstones.record(at: tombstones.seek([Key.etcdMark]))?.body.isEtcd == true }
 
-    fileprivate mutating func setImported(_ stored: [UInt8], to entry: EtcdKeyValue?, revision: UInt64) {
+    fileprivate mutating func setImported(
+        _ stored: [UInt8], to entry: EtcdKeyValue?, revision: UInt64, _ change: ChangeContext
+    ) {
         if let old = nodes.remove(stored) {
             if let lease = old.body.lease { leases.detach(.node, Key(stored), from: lease, revision: revision) }
             digest &-= old.digest
@@ -138,7 +142,8 @@ extension Tree {
         }
         guard let entry else { return }
         let body = Body(
-            etcdKey: stored, value: entry.content, lease: leases.etcdLease(entry.lease).map { (entry.lease, $0) })
+            etcdKey: stored, value: entry.content, lease: leases.etcdLease(entry.lease).map { (entry.lease, $0) }
+        ).written(at: change.featureLevel)
         if let lease = body.lease { leases.attach(.node, Key(stored), to: lease, revision: revision) }
         var node = NodeRecord(
             body: body, isCounted: false, createRevision: entry.created, modifyRevision: entry.modified,

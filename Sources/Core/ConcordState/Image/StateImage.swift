@@ -56,7 +56,8 @@ package enum StateImage {
         static let isCounted: UInt8 = 2
         static let hasLease: UInt8 = 4
         static let hasAttributes: UInt8 = 8
-        static let all: UInt8 = 15
+        static let isCondensed: UInt8 = 16
+        static let all: UInt8 = 31
     }
 
     enum EventFlag {
@@ -67,7 +68,8 @@ package enum StateImage {
         static let hadValue: UInt8 = 16
         static let hadLease: UInt8 = 32
         static let hadAttributes: UInt8 = 64
-        static let all: UInt8 = 127
+        static let wasCondensed: UInt8 = 128
+        static let all: UInt8 = 255
     }
 
     enum OutcomeFlag {

@@ -47,6 +47,7 @@ package struct StateImageReader: Sendable {
                 try state.tree.restore(directory, revision: state.revision)
             case .event(let event):
                 try enter(.event)
+                try checkForm(of: event.body)
                 try take(event)
             case .origin(let origin):
                 try enter(.origin)
@@ -174,8 +175,15 @@ package struct StateImageReader: Sendable {
         guard state.hasCalendars || node.schedule(runsMax: 0)?.ledger == nil else {
             throw .inconsistent("a schedule that needs a higher feature level")
         }
+        try checkForm(of: node.body)
         try state.tree.restore(node, after: lastNode, revision: state.revision)
         lastNode = node
+    }
+
+    private func checkForm(of body: Body) throws(StateImageError) {
+        guard !body.isCondensed || state.featureLevel >= StateLimits.condensedFeatureLevel else {
+            throw .inconsistent("a digest that needs a higher feature level")
+        }
     }
 
     private mutating func take(_ topic: TopicRecord) throws(StateImageError) {

@@ -148,7 +148,8 @@ extension NodeRecord {
         writer.write(
             (body.hasValue ? StateImage.NodeFlag.hasValue : 0) | (isCounted ? StateImage.NodeFlag.isCounted : 0)
                 | (body.hasLease ? StateImage.NodeFlag.hasLease : 0)
-                | (body.hasAttributes ? StateImage.NodeFlag.hasAttributes : 0))
+                | (body.hasAttributes ? StateImage.NodeFlag.hasAttributes : 0)
+                | (body.isCondensed ? StateImage.NodeFlag.isCondensed : 0))
         writer.write(createRevision)
         writer.write(modifyRevision)
         writer.write(version)
@@ -161,7 +162,8 @@ extension NodeRecord {
         let body = try Body(
             decoding: &reader, hasValue: flags & StateImage.NodeFlag.hasValue != 0,
             hasLease: flags & StateImage.NodeFlag.hasLease != 0,
-            hasAttributes: flags & StateImage.NodeFlag.hasAttributes != 0)
+            hasAttributes: flags & StateImage.NodeFlag.hasAttributes != 0,
+            isCondensed: flags & StateImage.NodeFlag.isCondensed != 0)
         self.init(
             body: body, isCounted: flags & StateImage.NodeFlag.isCounted != 0,
             createRevision: create, modifyRevision: modify, version: version, lastEvent: 0)
@@ -213,6 +215,7 @@ extension RetainedEvent {
         if before?.hasValue == true { flags |= Flag.hadValue }
         if before?.hasLease == true { flags |= Flag.hadLease }
         if before?.hasAttributes == true { flags |= Flag.hadAttributes }
+        if before?.isCondensed == true { flags |= Flag.wasCondensed }
         writer.write(flags)
         writer.write(cause.rawValue)
         writer.write(revision)
@@ -231,7 +234,8 @@ extension RetainedEvent {
         let flags = try reader.readFlags(Flag.all)
         func has(_ flag: UInt8) -> Bool { flags & flag != 0 }
         guard let cause = EventCause(rawValue: try reader.readUInt8()),
-            !has(Flag.isCreation) || !has(Flag.isDeletion | Flag.hadValue | Flag.hadLease | Flag.hadAttributes)
+            !has(Flag.isCreation)
+                || !has(Flag.isDeletion | Flag.hadValue | Flag.hadLease | Flag.hadAttributes | Flag.wasCondensed)
         else { throw .invalid }
         let revision = try reader.readNumber()
         let wallMilliseconds = try reader.readUInt64()
@@ -241,7 +245,7 @@ extension RetainedEvent {
         guard ownBefore.childrenCount == 0 else { throw .invalid }
         let body = try Body(
             decoding: &reader, hasValue: has(Flag.hadValue), hasLease: has(Flag.hadLease),
-            hasAttributes: has(Flag.hadAttributes))
+            hasAttributes: has(Flag.hadAttributes), isCondensed: has(Flag.wasCondensed))
         self.init(
             revision: revision, wallMilliseconds: wallMilliseconds,
             after: has(Flag.isDeletion) ? nil : body,

@@ -40,14 +40,19 @@ enum StateHash {
     ) -> UInt128 {
         var stream = SipHashStream()
         stream.add(
-            Tag.node | (isCounted ? 1 << 8 : 0) | (body.hasValue ? 1 << 9 : 0) | (body.hasLease ? 1 << 10 : 0))
+            Tag.node | (isCounted ? 1 << 8 : 0) | (body.hasValue ? 1 << 9 : 0) | (body.hasLease ? 1 << 10 : 0)
+                | (body.isCondensed ? 1 << 11 : 0))
         // A node without a lease must hash the same as in builds that predate leases.
         if let lease = body.lease { stream.add(lease.rawValue) }
         stream.add(createRevision)
         stream.add(modifyRevision)
         stream.add(version)
         stream.addInlined(body.bytes, from: 0, count: body.keyCount)
-        stream.addInlined(body.bytes, from: body.keyCount, count: body.valueCount)
+        if body.isCondensed {
+            stream.addCondensed(body.bytes, in: body.valueRange)
+        } else {
+            stream.addInlined(body.bytes, from: body.keyCount, count: body.valueCount)
+        }
         if body.hasAttributes {
             let start = body.attributesRange.lowerBound
             stream.add(body.bytes, from: start, count: body.attributesRange.count)

@@ -8,7 +8,18 @@ struct Body: Sendable {
     let keyCount16: UInt16
     let hasValue: Bool
     let hasLease: Bool
-    private(set) var hasAttributes = false
+    /// These share a byte, because an event has no room for another.
+    private var marks: UInt8 = 0
+
+    private enum Mark {
+        static let hasAttributes: UInt8 = 1
+        static let isCondensed: UInt8 = 2
+    }
+
+    var hasAttributes: Bool { marks & Mark.hasAttributes != 0 }
+    /// Whether the digest takes the value in its condensed form. A version keeps the form that it was written with, so
+    /// raising the feature level rehashes nothing.
+    var isCondensed: Bool { marks & Mark.isCondensed != 0 }
 
     static let empty = Body(bytes: [], keyCount16: 0, hasValue: false, hasLease: false)
     private static let leaseBytes = 8
@@ -48,7 +59,9 @@ struct Body: Sendable {
     }
 
     /// Reads a key and the given parts from an image, without intermediate copies.
-    init(decoding reader: inout ByteReader, hasValue: Bool, hasLease: Bool, hasAttributes: Bool) throws(ByteError) {
+    init(decoding reader: inout ByteReader, hasValue: Bool, hasLease: Bool, hasAttributes: Bool, isCondensed: Bool)
+        throws(ByteError)
+    {
         let key = try reader.skipBytes(limit: ModelLimits.keyBytesMax)
         let value = hasValue ? try reader.skipBytes(limit: ModelLimits.valueBytesMax) : 0..<0
         let lease = hasLease ? LeaseID(try reader.readNumber()) : nil
@@ -59,6 +72,9 @@ struct Body: Sendable {
             $0.writeRaw(reader.bytes, in: value)
         }
         self.init(consume bytes, keyCount: key.count, hasValue: hasValue, lease: lease, attributes: attributes)
+        guard isCondensed else { return }
+        guard isLarge else { throw .invalid }
+        marks |= Mark.isCondensed
     }
 
     private mutating func append(_ attributes: NodeAttributes) {
@@ -67,7 +83,14 @@ struct Body: Sendable {
         attributes.encode(into: &writer)
         writer.write(UInt16(attributes.encodedCount))
         swap(&writer.bytes, &bytes)
-        hasAttributes = true
+        marks |= Mark.hasAttributes
+    }
+
+    /// Returns this body as a write at that level stores it.
+    @inline(__always) func written(at featureLevel: UInt16) -> Body {
+        var body = self
+        if isLarge, featureLevel >= StateLimits.condensedFeatureLevel { body.marks |= Mark.isCondensed }
+        return body
     }
 
     /// Writes the key for an image, followed by the value, lease and attributes of `contents`, if any.
@@ -112,7 +135,7 @@ struct Body: Sendable {
 
     /// A checksum of the key, the lengths and the flags.
     var outline: UInt64 {
-        let flags: UInt32 = (hasValue ? 1 : 0) | (hasLease ? 2 : 0) | (hasAttributes ? 4 : 0)
+        let flags: UInt32 = (hasValue ? 1 : 0) | (hasLease ? 2 : 0) | UInt32(marks) << 2
         let key = CRC32C.checksum(bytes, in: 0..<keyCount, seed: flags << 16 | UInt32(keyCount16))
         return UInt64(bytes.count) << 32 | UInt64(key)
     }

@@ -84,6 +84,7 @@ extension Tree {
     mutating func create(
         _ key: Key, with body: Body, attributes: NodeAttributes?, isCounted: Bool, _ change: ChangeContext
     ) -> NodeVersion {
+        let body = body.written(at: change.featureLevel)
         if let lease = body.lease { leases.attach(.node, key, to: lease, revision: change.revision) }
         let number = history.next
         var record = NodeRecord(
@@ -149,6 +150,7 @@ extension Tree {
     mutating func overwrite(
         _ location: OrderedIndex<NodeRecord>.Location, with body: Body, _ change: ChangeContext
     ) -> NodeVersion {
+        let body = body.written(at: change.featureLevel)
         let number = history.next
         let (old, written) = nodes.update(location) { node in
             let written = StateHash.digest(

@@ -25,6 +25,28 @@ import Testing
         }
     }
 
+    @Test func `writes past the page cache and through it replace each other`() throws {
+        try withScratchDirectory { path in
+            var disk = try FileDisk(path: path)
+            let file = try disk.open("x", creating: true)
+            var expected = [UInt8](repeating: 0, count: 5 << 18)
+            try disk.write(zeros: expected.count, to: file, at: 0)
+            let writes = [(0, 8192), (4096, 1 << 16), (1 << 16, 8192), (8192, 9 << 17), (7, 1 << 16), (4096, 20_001)]
+            for (offset, count) in writes {
+                var bytes = (0..<251).map { UInt8(truncatingIfNeeded: $0 + offset / 7) }
+                while bytes.count < count { bytes += bytes.prefix(count - bytes.count) }
+                try disk.write(bytes, to: file, at: offset)
+                expected.replaceSubrange(offset..<offset + count, with: bytes)
+                #expect(try Data(disk.read(file, at: 0, count: 1 << 30)) == Data(expected))
+            }
+            try disk.write(zeros: 5, to: file, at: 9)
+            expected.replaceSubrange(9..<14, with: [0, 0, 0, 0, 0])
+            disk.close(file)
+            let reopened = try disk.open("x", creating: false)
+            #expect(try Data(disk.read(reopened, at: 0, count: 1 << 30)) == Data(expected))
+        }
+    }
+
     @Test func `snapshots persist and the log entries they cover are released`() throws {
         try withScratchDirectory { path in
             let disk = try FileDisk(path: path)

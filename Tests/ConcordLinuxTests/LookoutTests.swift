@@ -24,6 +24,20 @@ import Testing
         #expect(looks(afterWorkAt: [0, 1], from: 1 + Self.gap) == 0)
     }
 
+    @Test func `a thread does not look for a while after a large batch`() {
+        var lookout = Lookout()
+        lookout.noteWork(at: 0)
+        let end = 2 + Lookout.batchNanoseconds
+        let steps: [(UInt64, Int, Bool)] = [
+            (1, 0, true), (2, Lookout.batchBytes, false), (end - 1, 0, false), (end, 0, true),
+        ]
+        for (time, bytes, looks) in steps {
+            lookout.noteWork(at: time, bytes: bytes)
+            let hasLooked = lookout.look(clock: { time }) { true }
+            #expect(hasLooked == looks)
+        }
+    }
+
     @Test func `a thread looks only briefly, even if the clock stands still`() {
         #expect(looks(afterWorkAt: [0, 1], from: 1) == 3)
         #expect(looks(afterWorkAt: [0, 1], from: 1, step: 0) == Lookout.looksMax)

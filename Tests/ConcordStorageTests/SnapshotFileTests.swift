@@ -171,6 +171,16 @@ import Testing
         }
     }
 
+    @Test func `large pieces are gathered into few writes, and the rest is written before the last sync`() throws {
+        let disk = SimulatedDisk(seed: 1)
+        disk.keepsHistory = true
+        let content = (0..<5).map { [UInt8](repeating: UInt8($0), count: StorageLimits.snapshotWriteBytes / 4) } + [[9]]
+        let stored = try writeSnapshot(header(9, term: 4), content, on: disk)
+        let verbs = disk.history.map { String($0.prefix { $0 != " " }) }.drop { $0 != "write" }
+        #expect(verbs == ["write", "write", "write", "synchronize", "rename", "synchronize"])
+        #expect(try readPieces(stored, on: disk) == content)
+    }
+
     /// Syncing all 10 MiB at once would stall other writers.
     @Test func `a snapshot is synchronised every few megabytes`() throws {
         let disk = SimulatedDisk(seed: 1)

@@ -44,6 +44,8 @@ package protocol Disk {
     mutating func read(_ file: DiskFile, at offset: Int, count: Int) throws(DiskError) -> [UInt8]
     /// Writes all of `bytes` at `offset`, extending the file as needed.
     mutating func write(_ bytes: [UInt8], to file: DiskFile, at offset: Int) throws(DiskError)
+    /// Like `write` with `count` zeros.
+    mutating func write(zeros count: Int, to file: DiskFile, at offset: Int) throws(DiskError)
     /// Makes the file's contents and size durable, like `fdatasync`.
     mutating func synchronize(_ file: DiskFile) throws(DiskError)
     /// Advises that the file's first `count` bytes are synced and will not be read again, so a cache need not keep them.
@@ -59,6 +61,10 @@ package protocol Disk {
 }
 
 extension Disk {
+    package mutating func write(zeros count: Int, to file: DiskFile, at offset: Int) throws(DiskError) {
+        try write([UInt8](repeating: 0, count: count), to: file, at: offset)
+    }
+
     package mutating func releaseCache(of file: DiskFile, count: Int) {}
 
     package mutating func exchange(_ name: String, with other: String) throws(DiskError) { try rename(name, to: other) }

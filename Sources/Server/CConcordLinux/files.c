@@ -105,6 +105,7 @@ int concord_suits_direct_writes(int descriptor) {
 
 // O_DIRECT needs aligned memory.
 static int pwrite_aligned(int descriptor, const uint8_t *bytes, size_t count, int64_t offset) {
+    if ((uintptr_t)bytes % PAGE_BYTES == 0) return concord_pwrite_all(descriptor, bytes, count, offset);
     size_t capacity = count < DIRECT_BYTES_MAX ? count : DIRECT_BYTES_MAX;
     void *aligned = aligned_alloc(PAGE_BYTES, capacity);
     int result = aligned ? 0 : -ENOMEM;
@@ -126,6 +127,17 @@ int concord_pwrite_direct(int descriptor, const void *bytes, size_t count, int64
         if (result != -EINVAL) return result;
     }
     return concord_pwrite_all(descriptor, bytes, count, offset);
+}
+
+int concord_pwrite_zeros(int descriptor, size_t count, int64_t offset) {
+    // Nothing writes to these pages, so they take no memory.
+    static _Alignas(PAGE_BYTES) uint8_t zeros[DIRECT_BYTES_MAX];
+    int result = 0;
+    for (size_t done = 0; result == 0 && done < count; done += sizeof zeros) {
+        size_t part = count - done < sizeof zeros ? count - done : sizeof zeros;
+        result = concord_pwrite_direct(descriptor, zeros, part, offset + (int64_t)done);
+    }
+    return result;
 }
 
 int concord_write_all(int descriptor, const void *bytes, size_t count) {

@@ -13,6 +13,8 @@ enum {
     OUTPUT_BYTES_MAX = 256 << 10,
     // A larger output buffer is freed once it is empty, because a connection may then be idle for hours.
     OUTPUT_BYTES_KEPT = 2 << 10,
+    // The records of the largest write fit.
+    SPARE_BYTES = 64 << 10,
     // The header, nonce and tag of a record, with any of the offered ciphers.
     RECORD_OVERHEAD_BYTES = 32,
     // This many sessions keep their 34 KiB of record buffers. The others allocate them for each record.
@@ -59,7 +61,17 @@ static int read_memory(BIO *bio, char *bytes, size_t capacity, size_t *count) {
     return 1;
 }
 
+// The sessions pass one large output buffer around, which thus stays in the processor's cache.
+static char *_Atomic spare_output;
+
 static int grow_output(concord_tls_session *session, size_t capacity) {
+    if (session->output_end == 0 && capacity > SPARE_BYTES / 4 && capacity <= SPARE_BYTES) {
+        free(session->output);
+        session->output = atomic_exchange(&spare_output, NULL);
+        session->output_capacity = session->output ? SPARE_BYTES : 0;
+        if (session->output) return 1;
+        capacity = SPARE_BYTES;
+    }
     char *grown = realloc(session->output, capacity);
     if (!grown) return 0;
     session->output = grown;
@@ -292,7 +304,7 @@ void concord_tls_consume_output(concord_tls_session *session, size_t count) {
     if (session->output_start < session->output_end) return;
     session->output_start = session->output_end = 0;
     if (session->output_capacity <= OUTPUT_BYTES_KEPT) return;
-    free(session->output);
+    free(session->output_capacity == SPARE_BYTES ? atomic_exchange(&spare_output, session->output) : session->output);
     session->output = NULL;
     session->output_capacity = 0;
 }

@@ -153,6 +153,11 @@ package struct File: ~Copyable, Sendable {
         _ = try checked(result, "write \(name)")
     }
 
+    package func writeDirectly(zeros count: Int, at offset: Int) throws(SystemError) {
+        precondition(offset >= 0 && count >= 0, "negative write offset or count")
+        _ = try checked(concord_pwrite_zeros(descriptor.number, count, Int64(offset)), "write \(name)")
+    }
+
     /// Calls fdatasync, which makes the data and the file size durable. Do not retry after an error, because it is then
     /// unknown which data reached the disk.
     package func synchronizeData() throws(SystemError) {

@@ -9,14 +9,22 @@ package struct Lookout: Sendable {
     package static let gapNanosecondsMax: UInt64 = 2_000_000
     /// Ends the looking even if the clock stands still.
     package static let looksMax = 1000
+    /// A batch of this size takes much longer than waking up, so looking would only take time from other threads.
+    package static let batchBytes = 16 << 10
+    /// For how long such a batch ends the looking. Under load, small ones come in between.
+    package static let batchNanoseconds: UInt64 = 20_000_000
 
+    private var restsUntil: UInt64 = 0
     private var lastWork: UInt64?
     private var expectsUntil: UInt64 = 0
 
     package init() {}
 
-    package mutating func noteWork(at nanoseconds: UInt64) {
-        if let lastWork, nanoseconds < lastWork + Lookout.gapNanosecondsMax {
+    package mutating func noteWork(at nanoseconds: UInt64, bytes: Int = 0) {
+        if bytes >= Lookout.batchBytes { restsUntil = nanoseconds + Lookout.batchNanoseconds }
+        if nanoseconds < restsUntil {
+            expectsUntil = 0
+        } else if let lastWork, nanoseconds < lastWork + Lookout.gapNanosecondsMax {
             expectsUntil = nanoseconds + Lookout.gapNanosecondsMax
         }
         lastWork = nanoseconds

@@ -9,6 +9,12 @@ package enum LogJob: Sendable {
     case release(LogIndex)
     /// The segment that `LogResult.needsSegment` asked for exists.
     case prepared(SegmentPreparation)
+
+    /// The size of the payloads to write.
+    package var payloadBytes: Int {
+        guard case .write(let writes) = self else { return 0 }
+        return writes.reduce(0) { $1.entries.reduce($0) { $0 + $1.payload.count } }
+    }
 }
 
 package enum LogResult: Sendable {

@@ -94,7 +94,7 @@ struct GroupLayout: Equatable, Sendable {
             for sector in 0..<GroupLayout.sectorsPerBlock {
                 let first = start + sector * GroupLayout.sectorBytes
                 let skipped = sector == 0 ? GroupHeader.Mark.bytes : 1
-                stream.writeRaw(segment[first + skipped..<first + GroupLayout.sectorBytes - 1])
+                stream.writeRaw(segment, in: first + skipped..<first + GroupLayout.sectorBytes - 1)
             }
         }
         return stream.bytes

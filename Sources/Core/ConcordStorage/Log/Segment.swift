@@ -62,12 +62,10 @@ package struct SegmentPreparation: Equatable, Sendable {
 func writeZeros<Storage: Disk>(
     to file: DiskFile, in range: Range<Int>, on disk: inout Storage
 ) throws(DiskError) {
-    var zeros = [UInt8](repeating: 0, count: min(range.count, StorageLimits.preparationBytes))
     var position = range.lowerBound
     while position < range.upperBound {
         let count = min(range.upperBound - position, StorageLimits.preparationBytes)
-        zeros.removeLast(zeros.count - count)
-        try disk.write(zeros, to: file, at: position)
+        try disk.write(zeros: count, to: file, at: position)
         position += count
     }
 }

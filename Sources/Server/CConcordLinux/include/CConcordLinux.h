@@ -89,6 +89,7 @@ int concord_pwrite_all(int descriptor, const void *bytes, size_t count, int64_t 
 int concord_suits_direct_writes(int descriptor);
 // Like `concord_pwrite_all`, but past the page cache if the range is whole pages and the file allows it.
 int concord_pwrite_direct(int descriptor, const void *bytes, size_t count, int64_t offset);
+int concord_pwrite_zeros(int descriptor, size_t count, int64_t offset);
 int concord_write_all(int descriptor, const void *bytes, size_t count);
 int64_t concord_read(int descriptor, void *bytes, size_t count);
 int concord_fdatasync(int descriptor);

@@ -40,6 +40,16 @@ package struct FileDisk: Disk, Sendable {
         }
     }
 
+    package mutating func write(zeros count: Int, to file: DiskFile, at offset: Int) throws(DiskError) {
+        guard files[file].suitsDirectWrites else {
+            return try write([UInt8](repeating: 0, count: count), to: file, at: offset)
+        }
+        let file = files[file]
+        try OpenFileTable.withDiskErrors { () throws(SystemError) in
+            try file.file.writeDirectly(zeros: count, at: offset)
+        }
+    }
+
     package mutating func synchronize(_ file: DiskFile) throws(DiskError) {
         let file = files[file]
         try OpenFileTable.withDiskErrors { () throws(SystemError) in try file.file.synchronizeData() }

@@ -48,8 +48,12 @@ package final class StorageThread: Sendable {
                 while true {
                     while worker.isBusy { StorageThread.step(&worker, preparations, completions, watch, check, log) }
                     _ = lookout.look { jobs.hasValues }
-                    for job in jobs.waitAndTakeAll() { worker.add(job) }
-                    lookout.noteWork(at: SystemClock.monotonicNanoseconds())
+                    var bytes = 0
+                    for job in jobs.waitAndTakeAll() {
+                        bytes += job.payloadBytes
+                        worker.add(job)
+                    }
+                    lookout.noteWork(at: SystemClock.monotonicNanoseconds(), bytes: bytes)
                 }
             }
         }

@@ -11,8 +11,9 @@ package enum TLSLimits {
     package static let controlMessagesMax: Int32 = 32
     /// The plaintext of one record (RFC 8446 §5.1).
     static let recordBytesMax = 16 << 10
-    /// How much plaintext is encrypted ahead of the socket.
-    static let encryptedBytesMax = 4 * recordBytesMax
+    /// How much plaintext is encrypted ahead of the socket. With their overhead, the records fit one of the kernel's
+    /// packets of 64 KiB, whereas four full ones would need a second for their last bytes.
+    static let encryptedBytesMax = 63 << 10
     /// A common name has at most 64 characters (RFC 5280, appendix A).
     static let nameBytesMax = 256
 }

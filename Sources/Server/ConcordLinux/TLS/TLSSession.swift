@@ -157,16 +157,28 @@ package enum TLSFailure: Equatable, Sendable, CustomStringConvertible {
     }
 
     private func decrypt(into queue: inout ByteQueue, scratch: borrowing ScratchBuffer) {
+        var result: Int32
+        repeat { result = decryptRecord(into: &queue.storage, scratch: scratch) } while result > 0
+        if result == CONCORD_TLS_CLOSED { stage = .ended }
+        if result == CONCORD_TLS_FAILED { failWithLastError() }
+    }
+
+    /// Only a buffer without room for any record takes a detour, so that it grows by no more than what has arrived.
+    private func decryptRecord(into bytes: inout [UInt8], scratch: borrowing ScratchBuffer) -> Int32 {
         let record = unsafe scratch.record
-        while true {
-            let count = Int(unsafe concord_tls_read(handle, record.baseAddress, Int32(record.count)))
-            guard count > 0 else {
-                if count == CONCORD_TLS_CLOSED { stage = .ended }
-                if count == CONCORD_TLS_FAILED { failWithLastError() }
-                return
+        var result: Int32 = 0
+        if bytes.capacity - bytes.count >= record.count {
+            bytes.append(addingCapacity: record.count) { span in
+                unsafe span.withUnsafeMutableBufferPointer { buffer, count in
+                    result = unsafe concord_tls_read(handle, buffer.baseAddress, Int32(record.count))
+                    count = max(0, Int(result))
+                }
             }
-            unsafe queue.storage.append(contentsOf: UnsafeRawBufferPointer(rebasing: record[..<count]))
+        } else {
+            result = unsafe concord_tls_read(handle, record.baseAddress, Int32(record.count))
+            if result > 0 { unsafe bytes.append(contentsOf: UnsafeRawBufferPointer(rebasing: record[..<Int(result)])) }
         }
+        return result
     }
 
     // MARK: Output

@@ -283,7 +283,10 @@ final class ServerLoop: MemberOwner {
 
     func perform(_ effects: inout ReplicaEffects) {
         effects.forEachLogJob(storage.add)
-        if !effects.logWrites.isEmpty { lookout.noteWork(at: SystemClock.monotonicNanoseconds()) }
+        if !effects.logWrites.isEmpty {
+            lookout.noteWork(
+                at: SystemClock.monotonicNanoseconds(), bytes: LogJob.write(effects.logWrites).payloadBytes)
+        }
         for job in effects.snapshotJobs { add(job) }
         for job in effects.jobs { start(job) }
         if !effects.probes.isEmpty {

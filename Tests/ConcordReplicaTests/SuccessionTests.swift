@@ -101,15 +101,15 @@ import Testing
         }
     }
 
-    @Test func `a planned stop is no failure`() {
+    @Test func `a planned stop is no failure, unless it keeps coming`() {
         let cluster = SiteCluster(places: [0, 0, 0])
         cluster.assign(priorities: [100])
-        for _ in 0..<4 {
+        for round in 0..<6 {
             cluster.members[0].inputs += [.endWaits, .leaveOffice]
             cluster.run(300)
             cluster.restart(0)
             cluster.run(6000)
-            #expect(cluster.leader == 0)
+            #expect((cluster.leader == 0) == (round < 5))
         }
     }
 

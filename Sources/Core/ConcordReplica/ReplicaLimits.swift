@@ -160,6 +160,8 @@ package enum ReplicaLimits {
     static let tenureMillisecondsMin: UInt64 = 1000
     /// How long a member is passed over after its first, second and later failures as the leader.
     package static let leadHoldsMilliseconds: [UInt64] = [steadyMilliseconds, 30_000, 120_000, 300_000]
+    /// Maintenance may take this many planned stops in a row. More are a loop, and count as failures.
+    static let freeStopsMax = 4
     /// Its failures are forgotten this long after that.
     static let leadFailureMemoryMilliseconds: UInt64 = 300_000
     /// A disk whose syncs take this long is slow.

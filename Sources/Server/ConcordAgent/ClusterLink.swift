@@ -11,6 +11,8 @@ final class ClusterLink: Sendable {
     private let tls: TLSContextSource?
     private let names = HostLookups()
     private let roster: Mutex<MemberRoster<MemberURL>>
+    /// The id in the latest answer. After a restore elsewhere, the home member may come back with the old cluster.
+    private let cluster = Mutex<[UInt8]?>(nil)
     private let spares = Mutex<[MemberConnection]>([])
 
     init(_ members: [MemberURL], tls files: TLSFiles) throws(SystemError) {
@@ -42,7 +44,9 @@ final class ClusterLink: Sendable {
         let head = try? connection?.send(MemberRequest(method: .get, target: Array("/readyz".utf8))) { [self] in
             now < began + AgentLimits.homecomingMilliseconds
         }
-        roster.withLock { $0.noteHome(isReady: head?.status == 200, now: began) }
+        let theirs = head?.headers.first("concord-cluster").map { Array($0) }
+        let isSameCluster = cluster.withLock { $0 == nil || theirs == nil || $0 == theirs }
+        roster.withLock { $0.noteHome(isReady: head?.status == 200 && isSameCluster, now: began) }
     }
 
     func findSurvivor() { if members.needsSurvivor { _ = call(.signOfLife, .ofSurvivors) } }
@@ -90,6 +94,9 @@ final class ClusterLink: Sendable {
                     continue
                 }
                 defer { keep(connection) }
+                if head.status < 500, let id = head.headers.first("concord-cluster") {
+                    cluster.withLock { $0 = Array(id) }
+                }
                 roster.withLock { _ = offer.note(.success(response), in: &$0, now: now) }
                 if head.status < 500 { return try finish(connection, head, isWanted) }
             }

@@ -58,7 +58,7 @@ extension Tool {
         if let own = voters.first(where: { $0.id == leader.id })?.priority,
             let preferred = voters.first(where: { $0.priority ?? 0 > own })
         {
-            note("\(preferred.name) has a higher priority, so the lead will not stay; see 'concord member priority'")
+            note("\(preferred.name) has a higher priority, so the lead may return to it; see 'concord member priority'")
         }
         return .success
     }

@@ -177,7 +177,7 @@ extension Tool {
             members = cluster.members
             guard let change = cluster.change, change.number == number else { break }
             rounds += 1
-            if rounds == 25, !console.errorIsTerminal { note("change \(number) waits for \(change.waitsFor)") }
+            if rounds == 10, !console.errorIsTerminal { note("change \(number) waits for \(change.waitsFor)") }
             progress.show("change \(number) waits for \(Tool.sanitized(change.waitsFor))")
             do {
                 try await Task.sleep(for: .milliseconds(200))

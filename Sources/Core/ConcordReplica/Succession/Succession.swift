@@ -7,10 +7,11 @@ struct Succession: Sendable {
     /// A member that has lost the lead, or has failed to take it, is passed over for a while.
     private struct Hold: Sendable {
         var failuresCount: Int
+        var stopsCount: Int
         var since: UInt64
         var isLogged = false
 
-        var until: UInt64 { since + ReplicaLimits.leadHoldsMilliseconds[failuresCount - 1] }
+        var until: UInt64 { since + ReplicaLimits.leadHoldsMilliseconds[max(failuresCount, 1) - 1] }
     }
 
     var candidates = CandidateBoard()
@@ -38,10 +39,8 @@ struct Succession: Sendable {
         guard term != leader?.term else { return }
         if invited != new { transferFailed(now: now) }
         invited = nil
-        if let old = leader?.id, old != new, priorities[old] ?? 0 >= priorities[new] ?? 0,
-            candidates[old]?.candidacy.isStopping != true
-        {
-            hold(old, now: now)
+        if let old = leader?.id, old != new, priorities[old] ?? 0 >= priorities[new] ?? 0 {
+            hold(old, isPlanned: candidates[old]?.candidacy.isStopping == true, now: now)
             lastFailure = (old, now)
         }
         leader = (new, term, now)
@@ -53,11 +52,13 @@ struct Succession: Sendable {
         if let member = invited.take() { hold(member, now: now) }
     }
 
-    private mutating func hold(_ member: MemberID, now: UInt64) {
+    private mutating func hold(_ member: MemberID, isPlanned: Bool = false, now: UInt64) {
         guard priorities[member] != nil else { return }
         let earlier = holds[member].flatMap { now < $0.until + ReplicaLimits.leadFailureMemoryMilliseconds ? $0 : nil }
-        let count = min((earlier?.failuresCount ?? 0) + 1, ReplicaLimits.leadHoldsMilliseconds.count)
-        holds[member] = Hold(failuresCount: count, since: now)
+        let stopsCount = (earlier?.stopsCount ?? 0) + (isPlanned ? 1 : 0)
+        let isFree = isPlanned && stopsCount <= ReplicaLimits.freeStopsMax
+        let count = min((earlier?.failuresCount ?? 0) + (isFree ? 0 : 1), ReplicaLimits.leadHoldsMilliseconds.count)
+        holds[member] = Hold(failuresCount: count, stopsCount: stopsCount, since: now)
     }
 
     /// For how many more milliseconds a member is passed over.

@@ -70,7 +70,9 @@ extension Diagnosis {
         // A witness hears it, or it would be down.
         if receiver.isOwn, sender.isSilent { return true }
         // A member that has just returned is still missing in the reports of the others.
-        guard sender.health?.isSettled ?? (sender.vitals != nil), receiver.health?.isSettled == true else {
+        let sendsNoReports = sender.featureLevel ?? .max < HealthReport.featureLevel || isBelowReports
+        guard sender.health?.isSettled ?? (sender.vitals != nil && sendsNoReports), receiver.health?.isSettled == true
+        else {
             return false
         }
         return receiver.silence(of: sender.name) ?? 0 >= DiagnosisLimits.linkSilenceMilliseconds

@@ -171,7 +171,7 @@ extension Tool {
     private func noteRemoval(of path: String, count: UInt64, from revision: UInt64) {
         guard !isJSON, revision > 0 else { return }
         let nodes = count == 1 ? "1 node; to bring it back" : "\(count) nodes; to bring them back"
-        note("deleted \(nodes): \(Tool.undoCommand(path, to: revision - 1))")
+        note("deleted \(nodes): \(Tool.undoCommand(path, to: revision - 1))\(connectionFlags)")
     }
 
     private func removeBatch(_ path: String) async throws(ConcordError) -> TransportReply {

@@ -155,6 +155,33 @@ def release() -> None:
     says(server.type("undo", "consul:", "--to", good, code=1), "needs feature level 6")
 
 
+def warnings() -> None:
+    """An undo tells of an ACL that stays open and of an idle --skip, and its way back keeps the typed flags."""
+    server = Server().ready(level=6)
+    server.zookeeper.create("/s", b"secret", SECRET)
+    good = server.revision()
+    check("warn" not in server.type("undo", "/s", "--to", good), "an unchanged ACL is a warning")
+    server.zookeeper.call("setACL", "/s", OPEN, -1)
+    says(server.type("undo", "/s", "--to", good), "/s: it keeps its present ZooKeeper ACL")
+    server.type("put", "/s", "public")
+    says(server.type("undo", "/s", "--to", good, "--dry-run", "--json"), "kept_acls")
+    says(server.type("undo", "/s", "--to", good, "--dry-run", "--skip", "/s/*"), "matches no key")
+
+    def paste(said: str) -> None:
+        command = said.split("back: ")[1].splitlines()[0]
+        says(command, server.url)
+        subprocess.run(["bash", "-c", command + " --yes"], env=ENVIRONMENT, check=True, capture_output=True)
+
+    said = server.type("undo", "/s", "--to", good, "--keep-new", "--yes")
+    server.type("put", "/s/order", "new")
+    paste(said)
+    paste(server.type("rm", "-r", "/s"))
+    check((server.value("/s"), server.value("/s/order")) == (b"public", b"new"), "the way back has led elsewhere")
+    good = server.revision()
+    server.type("rm", "/s/order")
+    says(server.type("undo", "/s", "--to", good, "--keep-new", "--yes"), "deletes those that others create")
+
+
 def advice() -> None:
     """Printed commands work when they are pasted, and errors name the token or the authority."""
     server = Server().ready(level=6)

@@ -37,6 +37,23 @@ extension Tool {
         "concord undo \(ShellWord.quoted(path)) --to \(revision)"
     }
 
+    /// The typed flags without which a suggested command would go to another cluster, or as another client.
+    var connectionFlags: String {
+        var text = ""
+        if parsed.source(of: ToolDeclaration.endpoints) == .commandLine {
+            let list = parsed[ToolDeclaration.endpoints].joined(separator: ",")
+            text += " --endpoints \(ShellWord.quoted(list))"
+        }
+        let files = [
+            ToolDeclaration.caFile, ToolDeclaration.certificateFile, ToolDeclaration.keyFile,
+            AccessDeclaration.tokenFile,
+        ]
+        for flag in files where parsed.source(of: flag) == .commandLine {
+            if let path = parsed[flag] { text += " --\(flag.declaration.name) \(ShellWord.quoted(path))" }
+        }
+        return text
+    }
+
     func undo() async throws(ConcordError) -> ExitCode {
         let prefix = try Tool.undoPrefix(parsed[ToolDeclaration.undoPrefix])
         let skipped = try (parsed[ToolDeclaration.undoSkipped] ?? []).map(Tool.undoPrefix)
@@ -71,6 +88,7 @@ extension Tool {
                 ConcordError(error.code, status: error.status, detail: cause, path: prefix.argument),
                 advice:
                     "use a backup: concord undo \(ShellWord.quoted(prefix.argument)) --from FILE\(skipFlags)\(keepFlag)"
+                    + connectionFlags
             )
         }
         if source.isHistory { source = .history(.revision(past.revision)) }
@@ -103,6 +121,7 @@ extension Tool {
         var report = UndoReport(plan, path: path, source: name, sourceRevision: past.revision)
         let isDry = parsed[ToolDeclaration.onlyPreviews]
         if !isJSON { console.print(report.preview(linesMax: isDry ? .max : ToolLimits.undoPreviewLines)) }
+        noteUnmatched(skipped, present, past)
         if !plan.changes.isEmpty {
             let (rooms, stepsMax) = try await reader.room(in: prefix)
             var writer = UndoWriter(plan, in: prefix, stepsMax: stepsMax, client)
@@ -156,7 +175,8 @@ extension Tool {
                 continue
             }
             hints.append(
-                "\(owner)'s keys are separate; for those, use: \(source.command(for: other, at: revision))\(keepFlag)")
+                "\(owner)'s keys are separate; for those, use: \(source.command(for: other, at: revision))\(keepFlag)"
+                    + connectionFlags)
         }
         return hints
     }
@@ -195,7 +215,7 @@ extension Tool {
                 try await writer.writeNext()
                 if !hasNamedWayBack, let first = writer.revisions.first {
                     progress.clear()
-                    note("to take this back: \(Tool.undoCommand(report.path, to: first - 1))\(skipFlags)")
+                    noteWayBack(from: report, to: first - 1)
                     hasNamedWayBack = true
                 }
                 progress.show("made \(total - writer.remainingCount) of \(total) changes")
@@ -219,6 +239,23 @@ extension Tool {
             return try stop(
                 ConcordError(.conflict, status: error.status, detail: detail, path: path),
                 advice: "\(again), or leave that key alone with --skip \(ShellWord.quoted(path))")
+        }
+    }
+
+    /// With `--keep-new`, the way back would also keep the keys that this undo has created.
+    private func noteWayBack(from report: UndoReport, to revision: UInt64) {
+        let flags = skipFlags + (report.createsKeys ? "" : keepFlag) + connectionFlags
+        note("to take this back: \(Tool.undoCommand(report.path, to: revision))\(flags)")
+        guard report.createsKeys, parsed[ToolDeclaration.keepsNew] else { return }
+        note("besides the keys that come back now, that command deletes those that others create from now on")
+    }
+
+    /// This is no error, because a key that comes and goes may be in neither state.
+    private func noteUnmatched(_ skipped: [KeyPrefix], _ present: KeySet, _ past: KeySet) {
+        for part in skipped where !isJSON {
+            if present.keys.keys.contains(where: { part.contains($0) }) { continue }
+            if past.keys.keys.contains(where: { part.contains($0) }) { continue }
+            note("'--skip \(Tool.sanitized(part.argument))' matches no key; it takes one path, without patterns")
         }
     }
 

@@ -54,6 +54,8 @@ struct UndoPlan {
     private(set) var writes: [Change] = []
     /// Below feature level 6, the parents whose sequence counters cannot be set although their children need it.
     private(set) var renumbered: [(parent: Key, isForZooKeeper: Bool)] = []
+    /// The nodes that had a restrictive ACL, and keep another one that they have got since.
+    private(set) var keptACLs: [Key] = []
     /// Whether the cluster has the operation for undo. Otherwise, transactions and imports do what they can.
     let hasOperation: Bool
     private let options: Options
@@ -83,6 +85,7 @@ struct UndoPlan {
                 }
                 continue
             }
+            if let now, !isSkipped(key), keepsOtherACL(now, then) { keptACLs.append(key) }
             guard let change = change(from: now, to: then) else { continue }
             let reasons: [(Bool, Omission.Reason)] = [
                 (isSkipped(key), .skipped), (then.isLeased, .wasEphemeral),
@@ -135,7 +138,15 @@ struct UndoPlan {
         return Change(step: step, now: now, bytes: Int64(growth))
     }
 
-    /// A value never goes into a node that lacks the ACL which it had.
+    private func keepsOtherACL(_ now: KeyVersion, _ then: KeyVersion) -> Bool {
+        guard now.createRevision == then.createRevision, !now.isLeased, !now.isACLUnknown else { return false }
+        let present = now.contents.acl ?? .open
+        if then.isACLUnknown { return !options.isPastWithoutACLs && present == .open }
+        let past = then.contents.acl ?? .open
+        return past != .open && past != present
+    }
+
+    /// A value never goes into a new node that lacks the ACL which the old one had.
     private func obstacle(to change: Change, _ then: KeyVersion) -> Omission.Reason? {
         let step = change.step
         guard step.contents != nil else { return nil }

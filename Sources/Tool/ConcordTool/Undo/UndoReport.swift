@@ -22,6 +22,8 @@ struct UndoReport {
         self.sourceRevision = sourceRevision
     }
 
+    var createsKeys: Bool { plan.changes.contains { $0.now == nil } }
+
     var counts: String {
         ["create", "update", "delete"].map { action in "\(action) \(plan.changes.count { $0.action == action })" }
             .joined(separator: ", ")
@@ -46,6 +48,9 @@ struct UndoReport {
         add("warn  ", plan.renumbered) { parent, isForZooKeeper in
             "\(parent.text): its sequence numbers start again\(isForZooKeeper ? ", so ZooKeeper's clients may get NodeExists" : ""); "
                 + "repeat the undo at feature level \(UndoLimits.featureLevel)"
+        }
+        add("warn  ", plan.keptACLs) { key in
+            "\(key.text): it keeps its present ZooKeeper ACL, which differs, and may let others read the old value"
         }
         let nothing = plan.isPartial ? "nothing can be changed" : "nothing to change"
         lines.append("\(path) back to \(source): \(plan.changes.isEmpty ? nothing : counts)")
@@ -94,6 +99,7 @@ extension UndoPlan.Omission {
 extension UndoReport: Encodable {
     private enum CodingKeys: String, CodingKey {
         case path, changes, left, renumbered, revision
+        case keptACLs = "kept_acls"
         case sourceRevision = "source_revision"
         case revisionBefore = "revision_before"
         case writtenMeanwhile = "written_meanwhile"
@@ -108,6 +114,7 @@ extension UndoReport: Encodable {
             plan.omissions.map { ["path": KeyPrefix.text(ofStored: $0.key.bytes), "reason": $0.reason.rawValue] },
             forKey: .left)
         if !plan.renumbered.isEmpty { try members.encode(plan.renumbered.map(\.parent.text), forKey: .renumbered) }
+        if !plan.keptACLs.isEmpty { try members.encode(plan.keptACLs.map(\.text), forKey: .keptACLs) }
         try members.encodeIfPresent(revision, forKey: .revision)
         try members.encodeIfPresent(revisionBefore, forKey: .revisionBefore)
         try members.encode(writtenMeanwhile, forKey: .writtenMeanwhile)

@@ -77,6 +77,11 @@ package struct Directory: ~Copyable, Sendable {
 
     /// Throws unless this process may write the file at `path`, or create it. It changes nothing.
     package static func checkWritable(_ path: String) throws(SystemError) {
+        // Safe: the string outlives the call.
+        let asDirectory = unsafe concord_check_writable(path + "/.")
+        if asDirectory >= 0 || path.hasSuffix("/") {
+            throw SystemError(operation: "write \(path)", text: "it names a directory, and must name a file")
+        }
         do throws(SystemError) {
             // Safe: the string outlives the call.
             _ = try checked(unsafe concord_check_writable(path), "write \(path)")

@@ -96,6 +96,7 @@ struct RestartCheck: Sendable {
         }
         do throws(SystemError) {
             try next.tryAddresses { !ownPorts.contains($0) }
+            if let port = next.tls.peers { try tls.peers?.source.checkSuccessor(port.files) }
             if let path = next.access.auditLog { try Directory.checkWritable(path) }
             if let path = next.access.adminSocket, !path.hasPrefix(next.dataDirectory + "/") {
                 try Directory.checkWritable(path)
@@ -108,6 +109,21 @@ struct RestartCheck: Sendable {
 }
 
 extension ServerConfiguration {
+    /// Throws if no user could create the audit log or the admin socket, even after systemd has made their directories.
+    func tryOutputPaths() throws(SystemError) {
+        for case let path? in [access.auditLog, access.adminSocket] {
+            do throws(SystemError) {
+                try Directory.checkWritable(path)
+            } catch {
+                let parent = path.split(separator: "/").dropLast().joined(separator: "/")
+                let data = dataDirectory.split(separator: "/").joined(separator: "/")
+                let isMadeAtStart = parent == data || parent == "var/log/concord" || parent.hasPrefix("run/")
+                if error.isDenied || (error.isNotFound && isMadeAtStart) { continue }
+                throw error
+            }
+        }
+    }
+
     /// Throws what a start would meet at its TCP listeners, without listening.
     /// - Parameter triesPort: whether to try this port too, and not only the IP address.
     func tryAddresses(triesPort: (UInt16) -> Bool) throws(SystemError) {

@@ -52,6 +52,13 @@ internal import CConcordLinux
         chain?.defect(now: now) ?? old?.chain.flatMap { chain?.omission(since: $0, now: now) }
     }
 
+    /// Whether a member with this context would accept a peer with `identity`.
+    func accepts(_ identity: TLSIdentity) throws(SystemError) -> Bool {
+        let (chain, key) = try identity.parse(now: Certificate.now)
+        defer { withExtendedLifetime((chain, key)) {} }
+        return unsafe concord_tls_context_rejection(handle, chain.handle) == nil
+    }
+
     var keyDefect: String? { chain?.keyDefect }
 
     private func trust(_ list: CertificateList?, in file: PEMFile?, needsCertificate: Bool) throws(SystemError) {

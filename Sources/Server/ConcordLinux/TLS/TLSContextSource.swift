@@ -74,6 +74,15 @@ package final class TLSContextSource: Sendable {
         _ = try TLSContext(purpose, identity: contents.identity, authorities: contents.authorities)
     }
 
+    /// Throws if members that trust the current authorities would refuse the certificate in `next`.
+    package func checkSuccessor(_ next: TLSFiles) throws(SystemError) {
+        let old = loaded.withLock { $0.contents }
+        let contents = try Contents(next, after: old)
+        guard let identity = contents.identity, identity != old.identity else { return }
+        if try current.accepts(identity) { return }
+        throw identity.certificate.failure("it is from another authority, so the other members would refuse it")
+    }
+
     /// Returns the context of the files as they are now, or the last valid one while they are being replaced.
     package func refreshed() -> TLSContext {
         _ = try? reload()

@@ -150,6 +150,7 @@ extension ServerFlags {
         }
         do throws(SystemError) {
             try configuration.tryAddresses { _ in false }
+            try configuration.tryOutputPaths()
         } catch {
             // The settings may be meant for another machine. concord-member looks for these words.
             StandardStream.error.write("a start would fail on this machine: \(error)\n")

@@ -50,6 +50,11 @@ struct Examination: Sendable {
         for member in report.members ?? [] where !peers.contains(where: { $0.status.name == member.name }) {
             noteUnreached(member, visits, in: &report)
         }
+        if reachesOthers {
+            let met = (report.members ?? []).filter { member in peers.contains { $0.status.name == member.name } }
+            let findings = await checkAdvertisedURLs(of: met, visits)
+            report.findings += findings
+        }
         if let other = answers.first(where: { $0.status.clusterID ?? best.status.clusterID != best.status.clusterID }) {
             let text =
                 "\(other.visit.endpoint) belongs to another cluster than \(best.visit.endpoint). They share no data."
@@ -85,6 +90,32 @@ struct Examination: Sendable {
             visit.readFailure = error
         }
         return visit
+    }
+
+    /// Finds the members that have answered at one URL, but do not at the one to which they send clients.
+    private func checkAdvertisedURLs(of members: [DoctorDocument.Member], _ earlier: [Visit]) async -> [DoctorFinding] {
+        let visited = Set(earlier.map(\.endpoint))
+        let targets: [ConcordEndpoint] = members.compactMap { endpoint($0.clientURL) }
+        let later = await visit(targets.filter { !visited.contains($0) })
+        let visits = earlier + later
+        var findings: [DoctorFinding] = []
+        for member in members {
+            guard let target = endpoint(member.clientURL), let tried = visits.first(where: { $0.endpoint == target })
+            else { continue }
+            let reason: String
+            switch tried.status {
+            case .failure(let error): reason = error.detail
+            case .success(let status):
+                if status.name == member.name { continue }
+                reason = "\(status.name) answers there"
+            }
+            findings.append(
+                DoctorFinding(
+                    "not_examined", .notice, subject: "the URL of \(member.name)",
+                    "\(member.name) could not be asked at \(target), which it advertises: \(reason).",
+                    advice: "Correct its --advertise-client, unless that URL is for another network or a proxy."))
+        }
+        return findings
     }
 
     /// The URL that a member advertises may be meant for other networks, so only a configured one must work.

@@ -236,7 +236,7 @@ USES = {
 }
 
 # The long pages come first, so that the processors have work until the end.
-PLANS = DEPLOYMENT | {"Tests/Documentation/deploy-refusals.md": runbook({})} | USES
+PLANS = DEPLOYMENT | {f"Tests/Documentation/deploy-{name}.md": runbook({}) for name in ("refusals", "mistakes")} | USES
 
 OLD_DEPLOY = "87fbb798:docs/guides/deploy.md"
 UPGRADE = "docs/guides/runbooks/upgrade.md"

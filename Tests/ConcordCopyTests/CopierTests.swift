@@ -95,6 +95,18 @@ import Testing
         #expect(try world.run(&copier) && world.target.keys.count == 3)
     }
 
+    @Test(arguments: [false, true]) func `a put to the target after the comparison is undone`(isCompacted: Bool) throws
+    {
+        fill(3)
+        var copier = writer(.follow)
+        try world.run(&copier) { $0.stage == .following }
+        world.target.commit(puts: [ModelEtcd.entry("/k/1", "stray")])
+        if isCompacted { world.target.compacted = world.target.revision }
+        copier.goal = .finish
+        #expect(try world.run(&copier))
+        #expect(world.target.keys.mapValues { Array($0.value) } == world.source.keys.mapValues { Array($0.value) })
+    }
+
     @Test func `keys in the way are refused and left alone`() {
         fill(3)
         world.target.commit(puts: [ModelEtcd.entry("/k/own")])
@@ -140,7 +152,7 @@ import Testing
         try world.run(&first) { $0.stage == .following }
         try world.run(&second) { $0.stage == .following }
         fill(1)
-        #expect(refusal(of: first) == "another run has taken over the copy in Concord")
+        #expect(refusal(of: first) == "another run has taken over the copy in Concord, or its marker is gone")
     }
 
     @Test func `a cluster is not copied to itself, and no copy goes on from another source`() throws {

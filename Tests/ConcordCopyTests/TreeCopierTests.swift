@@ -116,6 +116,18 @@ import Testing
         }
     }
 
+    @Test(arguments: [true, false]) func `writes to the target after the comparison are undone`(isWatched: Bool) throws
+    {
+        create("/a", "/b")
+        var copier = try following()
+        world.isTargetWatched = isWatched
+        world.target.set(Key(text: "/a"), value: [9])
+        world.target.delete(Key(text: "/b"))
+        world.target.create(ImportedNode(key: Key(text: "/a/extra"), value: nil))
+        try finish(&copier)
+        #expect(world.target.copiable.mapValues(\.value) == world.source.copiable.mapValues(\.value))
+    }
+
     private func create(_ paths: String...) {
         for path in paths { world.source.create(ImportedNode(key: Key(text: path), value: [1])) }
     }

@@ -81,6 +81,7 @@ package struct Copier<Source: CopySource, Target: CopyTarget>: CopyProcess where
             return .busy
         }
         guard let reading else {
+            try checkTarget()
             try readChanges(after: position, now: now)
             return .busy
         }
@@ -99,6 +100,13 @@ package struct Copier<Source: CopySource, Target: CopyTarget>: CopyProcess where
     }
 
     // MARK: Following
+
+    /// A pass that has found a difference is repeated anyway, so the bulk of the copy is not read back.
+    private mutating func checkTarget() throws(CopyFailure) {
+        if let pass, pass.cursor == .root || progress.differences > 0 { return }
+        guard goal != .copy, try !target.findStrayWrites() else { return }
+        if pass != nil { pass?.hasGap = true } else { beginComparison() }
+    }
 
     private mutating func readChanges(after old: UInt64, now: UInt64) throws(CopyFailure) {
         let found = try source.changes(after: old)

@@ -66,6 +66,9 @@ package protocol CopyTarget {
     func tend(now: UInt64, isLast: Bool) throws(CopyFailure)
     /// Returns the names that the target has lost by itself since the last call.
     func takeLostNames() -> [Key]
+    /// Looks for other clients' writes since the first page was last read, whose names then count as lost.
+    /// - Returns: false if some may have been missed.
+    func findStrayWrites() throws(CopyFailure) -> Bool
     func page(from name: Key, before end: Key?) throws(CopyFailure) -> CopiedPage<Entry>
     /// Whether `held` is all that this target can keep of `wanted`.
     func isCopy(_ held: Entry, of wanted: Entry) -> Bool

@@ -139,6 +139,9 @@
                     "\(sourceName) can no longer tell its changes, so all \(terms.entries) are compared again. "
                         + "Do not stop the writers yet."
                 )
+            } else if progress.stage == .comparing, report.stage == .following {
+                let advice = goal == .follow ? " Do not stop the writers yet." : ""
+                say("The target may have changed, so all \(terms.entries) are compared again.\(advice)")
             }
             if progress.stage == .following, report.stage != .following {
                 say(

@@ -13,6 +13,7 @@ final class TreeWorld {
     var hasFaults = false
     /// Whether the source has recursive watches.
     var canWatch = true
+    var isTargetWatched = false
     var now: UInt64 = 0
     private(set) var isFinished = false
     private var isWatching = false
@@ -23,6 +24,7 @@ final class TreeWorld {
 
     func start() -> Copier {
         isWatching = false
+        isTargetWatched = false
         return TreeCopier(from: Source(world: self), to: Target(world: self)) { _, _ in }
     }
 
@@ -112,6 +114,7 @@ final class TreeWorld {
     struct Target: TreeTarget {
         let world: TreeWorld
         let sequenceStepMax: UInt64 = 7
+        let hasAdoptedNodes = false
 
         func begin(at position: UInt64, children: [Key]) throws(CopyFailure) { try world.call(toSource: false) }
         func outrun(_ position: UInt64) { world.target.zxid = max(world.target.zxid, Int64(position)) }
@@ -123,6 +126,13 @@ final class TreeWorld {
         func read(_ visits: [NodeVisit]) throws(CopyFailure) -> [NodeReading] {
             try world.call(toSource: false)
             return visits.map(world.target.read)
+        }
+
+        func news() throws(CopyFailure) -> TreeNews {
+            try world.call(toSource: false)
+            let notices = exchange(&world.target.notices, with: [])
+            let hasGap = !exchange(&world.isTargetWatched, with: true)
+            return TreeNews(head: UInt64(world.target.zxid), notices: hasGap ? [] : notices, hasGap: hasGap)
         }
 
         func write(_ writes: [MirroredWrite]) throws(CopyFailure) {

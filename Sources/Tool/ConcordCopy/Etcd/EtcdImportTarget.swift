@@ -30,6 +30,7 @@ package final class EtcdImportTarget: CopyTarget {
             guard status.message.hasSuffix("already has etcd keys or leases") else { throw remote.refusal(status) }
             throw remote.refusal(status, advice: "to move in beside them, name the new keys with --prefix")
         }
+        try checkOrigin()
         granted = try remote.leaseIDs()
     }
 
@@ -38,6 +39,7 @@ package final class EtcdImportTarget: CopyTarget {
     }
 
     package func takeLostNames() -> [Key] { [] }
+    package func findStrayWrites() -> Bool { true }
 
     package func page(from name: Key, before end: Key?) throws(CopyFailure) -> CopiedPage<EtcdKeyValue> {
         try reader.currentPage(from: name, before: end)
@@ -79,6 +81,44 @@ package final class EtcdImportTarget: CopyTarget {
     }
 
     package func tidy() throws(CopyFailure) { try remote.revoke(granted.subtracting(list.live)) }
+
+    /// Deletes the keys and leases of an unfinished import, and opens the cluster. Outside an import, each step is refused.
+    package static func abandon(at remote: any RemoteEtcd) throws(CopyFailure) {
+        var reader = ScopeReader(remote, KeyScope(prefixes: []), isOfImport: true)
+        var cursor: Key? = Key.root
+        while let name = cursor {
+            let page = try reader.currentPage(from: name, before: nil)
+            for part in page.entries.parts(of: CopyLimits.changesPerTransaction) {
+                var step = EtcdImport()
+                step.deletedKeys = part.map(\.name.etcdKey)
+                try remote.reply(to: .importStep(step))
+            }
+            cursor = page.next
+        }
+        let leases = try remote.leaseIDs()
+        let current = try remote.reply(to: .read(RemoteCall.Read(EtcdRange([0]), limit: 0, isOfImport: true)))
+        var step = EtcdImport()
+        step.finalRevision = max(1, current.revision)
+        try remote.reply(to: .importStep(step))
+        try remote.revoke(leases)
+    }
+
+    /// An import has no marker, but its keys have their source's revisions.
+    private func checkOrigin() throws(CopyFailure) {
+        var cursor: Key? = Key.root
+        var example: Key?
+        while let name = cursor {
+            let page = try reader.currentPage(from: name, before: nil)
+            example = example ?? page.entries.first?.name
+            let verdict = try source.hasWritten(page.entries, head: source.head())
+            if verdict == true { return }
+            cursor = verdict == nil ? page.next : nil
+        }
+        guard let example else { return }
+        throw .refused(
+            "\(remote.name) holds an unfinished import whose keys, such as \(example.quotedEtcdKey), cannot be traced "
+                + "to this etcd; finish it from its own source, or delete it with --abandon")
+    }
 
     private func grant(_ ids: [Int64]) throws(CopyFailure) {
         for part in ids.filter({ $0 != 0 && !granted.contains($0) }).parts(of: CopyLimits.leasesPerStepMax) {

@@ -17,6 +17,10 @@ package final class EtcdSource: CopySource {
     private var isConcord: Bool?
     /// The position up to which the open watch has been read.
     private var watched: UInt64?
+    /// The newest version of a key that has been read, by which the source is recognized.
+    private var witness: EtcdKeyValue?
+    /// Whether the way to the cluster has carried the last watch.
+    private(set) var canWatch = true
 
     package init(_ remote: any RemoteEtcd, scope: KeyScope) {
         reader = ScopeReader(remote, scope)
@@ -46,16 +50,25 @@ package final class EtcdSource: CopySource {
         guard head > position else {
             throw .refused(
                 "the revision of \(remote.name) has fallen from \(position) to \(head), so it has lost data or was "
-                    + "restored; the copy is left as it is, and another run would delete what \(remote.name) now lacks")
+                    + "restored; the copy is left as it is, and another run may delete what \(remote.name) now lacks")
         }
         if isConcord == nil { isConcord = try answersImportReads() }
         let isOpen = watched == position && isConcord == false
         watched = nil
-        // Before 3.5.16, a watch that starts at the revision of a compaction misses its deletions, so start before it.
-        if !isOpen, try !remote.startWatch(.watch(from: position, asksForProgress: isConcord == true)) { return gap }
+        if !isOpen {
+            if let witness, try hasWritten([witness], head: head) == false {
+                throw .refused(
+                    "the history of \(remote.name) no longer has \(witness.name.quotedEtcdKey) as it was read, so it "
+                        + "has lost data or is another cluster; the copy is left as it is")
+            }
+            // Before 3.5.16, a watch that starts at the revision of a compaction misses its deletions, so start before it.
+            canWatch = try remote.startWatch(.watch(from: position, asksForProgress: isConcord == true))
+            guard canWatch else { return gap }
+        }
         switch try readWatch(after: position, through: head) {
         case .found(let found):
             watched = found.position
+            remember((found.changes ?? []).compactMap(\.entry))
             return found
         case .gap: return gap
         // An older watch may have gone with its connection.
@@ -65,7 +78,9 @@ package final class EtcdSource: CopySource {
     }
 
     package func page(from name: Key, at position: UInt64) throws(CopyFailure) -> CopiedPage<EtcdKeyValue>? {
-        try reader.page(from: name, before: nil, at: position)
+        let page = try reader.page(from: name, before: nil, at: position)
+        remember(page?.entries ?? [])
+        return page
     }
 
     package func states(of names: [Key], at position: UInt64) throws(CopyFailure) -> [CopiedChange<EtcdKeyValue>]? {
@@ -85,6 +100,32 @@ package final class EtcdSource: CopySource {
 
     package func hasKeys(withPrefix prefix: [UInt8]) throws(CopyFailure) -> Bool {
         try ScopeReader(remote, KeyScope(prefixes: [prefix])).currentCount() > 0
+    }
+
+    // MARK: Identity
+
+    /// Returns whether these versions of keys come from this source, or `nil` if all have been deleted and compacted.
+    /// A cluster's id cannot tell, since it follows from the configuration alone.
+    func hasWritten(_ entries: [EtcdKeyValue], head: UInt64) throws(CopyFailure) -> Bool? {
+        guard let newest = entries.max(by: { $0.modified < $1.modified }) else { return nil }
+        guard newest.modified <= head else { return false }
+        if let past = try states(of: [newest.name], at: newest.modified) {
+            guard let found = past[0].entry else { return false }
+            return found.modified == newest.modified && found.content == newest.content
+        }
+        let current = try states(of: entries.map(\.name), at: 0) ?? []
+        var verdict: Bool?
+        for (old, state) in zip(entries, current) {
+            guard let new = state.entry, new.created <= old.modified else { continue }
+            guard new.created == old.created, new.modified >= old.modified else { return false }
+            guard new.modified > old.modified || new.content == old.content else { return false }
+            verdict = true
+        }
+        return verdict
+    }
+
+    private func remember(_ entries: [EtcdKeyValue]) {
+        for entry in entries where entry.modified > (witness?.modified ?? 0) { witness = entry }
     }
 
     // MARK: Leases

@@ -11,6 +11,7 @@ package final class EtcdWriteTarget: CopyTarget {
     private let source: EtcdSource
     private let needsRisingRevisions: Bool
     private let leases: KeptLeases
+    private let strays: StrayWrites
     private var reader: ScopeReader
     /// The marker's last revision, or `nil` if it must be renewed.
     private var fence: UInt64?
@@ -26,6 +27,7 @@ package final class EtcdWriteTarget: CopyTarget {
         self.source = source
         self.needsRisingRevisions = needsRisingRevisions
         leases = KeptLeases(at: remote, from: source)
+        strays = StrayWrites(at: remote, scope: source.scope)
         reader = ScopeReader(remote, source.scope)
     }
 
@@ -37,6 +39,7 @@ package final class EtcdWriteTarget: CopyTarget {
     package func begin(at position: UInt64) throws(CopyFailure) {
         let found = try readMarker()
         guard found.cluster != source.cluster else { throw .refused("the source is the cluster itself") }
+        try Self.refuseOtherCopies(at: remote, overlapping: source.scope)
         if let held = found.entries.first {
             guard held.value.elementsEqual(markerValue) else {
                 throw .refused("\(remote.name) holds an unfinished copy of these keys from another cluster")
@@ -57,9 +60,11 @@ package final class EtcdWriteTarget: CopyTarget {
         try leases.tend(now: now, isLast: isLast)
     }
 
-    package func takeLostNames() -> [Key] { leases.takeLostNames() }
+    package func takeLostNames() -> [Key] { leases.takeLostNames() + strays.takeNames() }
+    package func findStrayWrites() throws(CopyFailure) -> Bool { try strays.find() }
 
     package func page(from name: Key, before end: Key?) throws(CopyFailure) -> CopiedPage<EtcdKeyValue> {
+        if name == .root { strays.restart(at: try readMarker().revision) }
         let page = try reader.currentPage(from: name, before: end)
         for entry in page.entries { leases.note(entry.name, lease: entry.lease) }
         return page
@@ -81,7 +86,9 @@ package final class EtcdWriteTarget: CopyTarget {
             })
         for (part, result) in zip(parts, results) {
             switch result {
-            case .success(let reply): guard reply.succeeded else { throw takenOver }
+            case .success(let reply):
+                guard reply.succeeded else { throw takenOver }
+                if part.contains(where: { $0.entry != nil }) { strays.noteOwnPut(at: reply.revision) }
             case .failure(let status) where status.code == .notFound:
                 leases.doubt(ids)
                 throw .unavailable("a lease has expired in \(remote.name)")
@@ -135,7 +142,35 @@ package final class EtcdWriteTarget: CopyTarget {
 
     // MARK: The marker
 
-    private var takenOver: CopyFailure { .refused("another run has taken over the copy in \(remote.name)") }
+    /// Deletes the marker, so that no run writes any more. The keys stay, since a program may be using them.
+    package static func abandon(_ scope: KeyScope, at remote: any RemoteEtcd) throws(CopyFailure) {
+        let found = try remote.reply(to: .read(RemoteCall.Read(EtcdRange(scope.marker), limit: 1)))
+        guard let held = found.entries.first else {
+            try refuseOtherCopies(at: remote, overlapping: scope)
+            throw .refused("\(remote.name) holds no unfinished copy of these keys")
+        }
+        let reply = try remote.reply(
+            to: .write(puts: [], deletes: [scope.marker], fence: scope.marker, revision: held.modified))
+        guard reply.succeeded else { throw .refused("a run is still copying these keys; stop it first") }
+    }
+
+    /// The next run of such a copy would overwrite this one, even after it has gone into use.
+    private static func refuseOtherCopies(at remote: any RemoteEtcd, overlapping scope: KeyScope) throws(CopyFailure) {
+        let read = RemoteCall.Read(EtcdRange(prefix: KeyScope.markerPrefix), limit: CopyLimits.pageKeys.upperBound)
+        let markers = try remote.reply(to: .read(read))
+        guard !markers.hasMore else { throw .refused("\(remote.name) holds too many unfinished copies") }
+        for held in markers.entries where held.name.etcdKey != scope.marker {
+            let prefixes = KeyScope.prefixes(ofMarker: held.name.etcdKey)
+            guard scope.overlaps(KeyScope(prefixes: prefixes)) else { continue }
+            let flags = prefixes.map { "--prefix '\(String(decoding: $0, as: UTF8.self))'" }.joined(separator: " ")
+            let extent = prefixes.isEmpty ? "of all keys" : "with \(flags)"
+            throw .refused("\(remote.name) holds an unfinished copy \(extent); finish it, or run it with --abandon")
+        }
+    }
+
+    private var takenOver: CopyFailure {
+        .refused("another run has taken over the copy in \(remote.name), or its marker is gone")
+    }
 
     private func readMarker() throws(CopyFailure) -> RemoteReply {
         try remote.reply(to: .read(RemoteCall.Read(EtcdRange(marker), limit: 1)))

@@ -22,7 +22,7 @@ package struct KeyScope: Sendable {
         var range: EtcdRange { EtcdRange(lower.etcdKey, end: upper.count == 1 ? [0] : upper.etcdKey) }
     }
 
-    private static let markerPrefix = [UInt8]("\0concord-copy/".utf8)
+    static let markerPrefix = [UInt8]("\0concord-copy/".utf8)
 
     let isWhole: Bool
     /// In order, and disjoint.
@@ -46,6 +46,15 @@ package struct KeyScope: Sendable {
                 Span(lower: max(span.lower, markers.upper), upper: span.upper),
             ].filter { $0.lower < $0.upper }
         }
+    }
+
+    /// Returns the prefixes of the copy that has this marker.
+    static func prefixes(ofMarker marker: [UInt8]) -> [[UInt8]] {
+        Array(marker.dropFirst(markerPrefix.count)).split(whereSeparator: { $0 == 0 }).map { [UInt8]($0) }
+    }
+
+    func overlaps(_ other: KeyScope) -> Bool {
+        spans.contains { own in other.spans.contains { max(own.lower, $0.lower) < min(own.upper, $0.upper) } }
     }
 
     func contains(_ name: Key) -> Bool { spans.contains { $0.lower <= name && name < $0.upper } }

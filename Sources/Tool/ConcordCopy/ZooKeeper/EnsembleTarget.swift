@@ -16,6 +16,7 @@ package final class EnsembleTarget: TreeTarget {
     private static let filler = Key(text: "/.concord-counter")
 
     package let sequenceStepMax = CopyLimits.sequenceStepMax
+    package let hasAdoptedNodes = false
     private let tree: EnsembleTree
     private let markerValue: [UInt8]
     private let needsRisingZxids: Bool
@@ -69,6 +70,7 @@ package final class EnsembleTarget: TreeTarget {
     }
 
     package func read(_ visits: [NodeVisit]) throws(CopyFailure) -> [NodeReading] { try tree.read(visits) }
+    package func news() throws(CopyFailure) -> TreeNews { try tree.changes() }
 
     package func misfit(_ node: ImportedNode) -> String? {
         let key = node.key.placed(at: tree.top)
@@ -76,6 +78,9 @@ package final class EnsembleTarget: TreeTarget {
         guard key.isRoot || ZNodePath.isValid(key.bytes) else { return "ZooKeeper does not allow its name" }
         guard node.key.isRoot || key.name != Self.filler.name else {
             return "the export needs its name to raise sequence counters"
+        }
+        guard node.key.isRoot || key.name != EnsembleTree.importMarkerKey.name else {
+            return "it marks an unfinished import, so the nodes beside it may be incomplete"
         }
         let bytes = EnsembleRequest.create(key, nil, node.acl).body.count + (node.value?.count ?? 0)
         guard bytes + CopyLimits.packetOverheadBytes > packetBytesMax else { return nil }

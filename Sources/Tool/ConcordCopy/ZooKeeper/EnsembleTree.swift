@@ -5,6 +5,8 @@ internal import ConcordZooKeeper
 /// A subtree as ZooKeeper's protocol shows it, without `/zookeeper`.
 package final class EnsembleTree: TreeSource {
     package static let builtInKey = Key(text: "/zookeeper")
+    /// The child that the top of an unfinished import has.
+    package static let importMarkerKey = Key(text: "/.concord-copy")
 
     package let remote: any RemoteEnsemble
     package let top: Key
@@ -15,6 +17,8 @@ package final class EnsembleTree: TreeSource {
     private var knowsMultiRead: Bool?
     /// The nodes that were too large for a `multiRead` when they were last read.
     private var large: Set<Key> = []
+    /// The creations by which the tree is recognized: that of its top, or those of the root's children.
+    private var landmarks: [Key: (zxid: Int64, time: UInt64)] = [:]
 
     package init(_ remote: any RemoteEnsemble, top: Key) {
         self.remote = remote
@@ -27,6 +31,18 @@ package final class EnsembleTree: TreeSource {
     }
 
     package func news() throws(CopyFailure) -> TreeNews {
+        let news = try changes()
+        if news.hasGap {
+            // If the check fails, the next call must tell of the gap again.
+            watched = nil
+            try checkLandmarks()
+            watched = remote.connectionsCount
+        }
+        return news
+    }
+
+    /// Returns the news without asking whether the tree is still the same. A target has its marker for that.
+    package func changes() throws(CopyFailure) -> TreeNews {
         var head = try head()
         let hasGap = watched != remote.connectionsCount
         if hasGap, canWatch {
@@ -66,6 +82,7 @@ package final class EnsembleTree: TreeSource {
         let replies = try remote.exchange(rest.map { EnsembleRequest(.getData, paths[$0]) })
         for (index, reply) in zip(rest, replies) { data[index] = reply }
         var readings = visits.indices.map { reading(of: visits[$0], from: [data[$0] ?? acls[$0], acls[$0]]) }
+        for (visit, found) in zip(visits, readings) { noteLandmark(visit.key, found) }
         // Most nodes have no children, and an unreadable one does no harm if it is ephemeral.
         let questions = readings.indices.compactMap { index -> (index: Int, code: OpCode)? in
             switch readings[index] {
@@ -129,6 +146,33 @@ package final class EnsembleTree: TreeSource {
         guard key == top || key.isBelow(top), key != EnsembleTree.builtInKey, !key.isBelow(EnsembleTree.builtInKey)
         else { return nil }
         return NodeNotice(kind, Key(Array(key.bytes.dropFirst(top.count))))
+    }
+
+    // MARK: Identity
+
+    private func noteLandmark(_ key: Key, _ found: NodeReading) {
+        guard top.isRoot ? key.parent == Key.root : key.isRoot else { return }
+        if case .node(let node) = found {
+            landmarks[key] = (zxid: node.stamp.created, time: node.contents.createdAt)
+        } else {
+            landmarks[key] = nil
+        }
+    }
+
+    /// An ensemble has no id, and a server accepts any client that has not seen a higher zxid than its own.
+    private func checkLandmarks() throws(CopyFailure) {
+        let keys = landmarks.keys.sorted()
+        guard let example = keys.first else { return }
+        for part in keys.parts(of: CopyLimits.nodesPerVisit) {
+            let replies = try remote.exchange(part.map { EnsembleRequest(.exists, $0.placed(at: top)) })
+            for (key, reply) in zip(part, replies) {
+                guard let found = stat(in: reply), let known = landmarks[key] else { continue }
+                if found.stamp.created == known.zxid, UInt64(clamping: found.createdAt) == known.time { return }
+            }
+        }
+        throw .refused(
+            "\(remote.name) no longer has the nodes that were copied, such as \(example.placed(at: top).text), so it has "
+                + "lost its data or is another ensemble; the copy is left as it is, and another run would replace it")
     }
 
     // MARK: Many values in one request

@@ -25,6 +25,8 @@ package struct TreeCopier<Source: TreeSource, Target: TreeTarget>: CopyProcess {
     private var pass: Pass?
     /// The last pass, if it has missed nothing that happened before it began.
     private var proof: Pass?
+    /// Whether the target has been unwatched at any time since the last comparison began.
+    private var needsComparison = true
     private var failedComparisons = 0
     /// The sweeps after the word that have found a change. The first may find one from before the word.
     private var failedSweeps = 0
@@ -50,6 +52,7 @@ package struct TreeCopier<Source: TreeSource, Target: TreeTarget>: CopyProcess {
         let head = try readNews(now: now)
         guard hasBegun else { return try begin(at: head) }
         try mirror.target.outrun(head)
+        if progress.stage != .copying { try readTargetNews() }
         if now >= nextTouchAt {
             mirror.enqueue(.root)
             nextTouchAt = now + CopyLimits.touchMilliseconds
@@ -61,7 +64,9 @@ package struct TreeCopier<Source: TreeSource, Target: TreeTarget>: CopyProcess {
         guard mirror.queuedCount == 0 else { return .busy }
         progress.position = head
         if progress.stage == .following { return try follow(at: head, now: now) }
-        if pass == nil { beginPass(isComparison: progress.stage == .copying, at: head, now: now) }
+        // The target's watch begins only here, so that the bulk of the copy causes no notifications.
+        if progress.stage == .copying { _ = try mirror.target.news() }
+        if pass == nil { beginPass(isComparison: needsComparison, at: head, now: now) }
         progress.stage = .comparing
         return try continuePass(at: head, now: now)
     }
@@ -105,6 +110,17 @@ package struct TreeCopier<Source: TreeSource, Target: TreeTarget>: CopyProcess {
         return news.head
     }
 
+    /// A visit undoes another client's write, and finds nothing to do after one of the copy's own.
+    private mutating func readTargetNews() throws(CopyFailure) {
+        let news = try mirror.target.news()
+        for notice in news.notices { mirror.enqueue(notice.key) }
+        guard news.hasGap else { return }
+        needsComparison = true
+        pass?.hasGap = true
+        proof = nil
+        progress.stage = .comparing
+    }
+
     private mutating func follow(at head: UInt64, now: UInt64) throws(CopyFailure) -> CopyOutcome {
         if goal == .finish {
             // A sweep that began before the word proves nothing, unless the source has stood still since.
@@ -144,6 +160,7 @@ package struct TreeCopier<Source: TreeSource, Target: TreeTarget>: CopyProcess {
         let keys = Array(mirror.copied.keys) + mirror.ephemeral.keys + mirror.skipped.keys
         pass = Pass(rest: keys[...], isComparison: isComparison, head: head, startedAt: now, isFinal: goal == .finish)
         proof = nil
+        if isComparison { needsComparison = false }
         mirror.forgetFindings()
         if progress.stage != .following { progress.entries = 0 }
     }

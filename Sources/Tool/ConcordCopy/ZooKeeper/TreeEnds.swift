@@ -102,6 +102,8 @@ package struct MirroredWrite: Sendable {
 package protocol TreeTarget {
     /// How far one write may raise a sequence counter.
     var sequenceStepMax: UInt64 { get }
+    /// Whether it may hold nodes from before the copy, which exist nowhere else.
+    var hasAdoptedNodes: Bool { get }
 
     /// Claims the target, or takes over from an earlier run.
     /// - Parameter children: those of the source's top.
@@ -109,6 +111,8 @@ package protocol TreeTarget {
     /// Sees to it that later writes get higher zxids than the source has reached.
     func outrun(_ position: UInt64) throws(CopyFailure)
     func read(_ visits: [NodeVisit]) throws(CopyFailure) -> [NodeReading]
+    /// Tells of the changes since the last call, including the copy's own.
+    func news() throws(CopyFailure) -> TreeNews
     /// Returns why the target cannot hold this node.
     func misfit(_ node: ImportedNode) -> String?
     /// Whether `held` is all that this target can keep of `wanted`, apart from the sequence counter.

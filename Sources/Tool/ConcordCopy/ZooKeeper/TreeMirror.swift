@@ -114,8 +114,13 @@ struct TreeMirror<Source: TreeSource, Target: TreeTarget> {
             throw .refused("the top of the copy cannot be copied: \(reason ?? "there is no such persistent node")")
         }
         if let reason {
+            if held != nil, copied[key] == nil, target.hasAdoptedNodes {
+                throw .refused(
+                    "the target already has \(key.text) below the top of the copy, and the source's node cannot "
+                        + "replace it: \(reason); or delete the target's node")
+            }
             skipped[key] = reason
-            if reason != wasSkipped { onSkip(key, reason) }
+            if reason != wasSkipped { onSkip(key, held == nil ? reason : "\(reason); its earlier copy is removed") }
         }
         if held != nil, copied[key] == nil { differences = (differences.count + 1, key) }
         if held != nil { plan.removed.append(key) } else { copied[key] = nil }
@@ -125,9 +130,10 @@ struct TreeMirror<Source: TreeSource, Target: TreeTarget> {
         switch reading {
         case .node(let node): return node
         case .missing: return nil
-        case .ephemeral: throw .refused("the target's node \(key.text) of the copy belongs to a session or lease")
+        case .ephemeral:
+            throw .refused("the target's node \(key.text) below the top of the copy belongs to a session or lease")
         case .unreadable(let reason):
-            throw .refused("the target's node \(key.text) of the copy cannot be read: \(reason)")
+            throw .refused("the target's node \(key.text) below the top of the copy cannot be read: \(reason)")
         }
     }
 

@@ -41,6 +41,8 @@ struct EtcdFlags {
 extension ToolDeclaration {
     static let keepOpen = Switch(
         "keep-open", help: "Copy once while etcd is in use, and leave the import unfinished for a later run.")
+    static let abandonsCopy = Switch(
+        "abandon", help: "Give up the unfinished copy. Only an import without --prefix also loses its keys.")
     static let followsSource = Switch(
         "follow", help: "Follow the source's changes until the line 'finish' is read from standard input.")
     static let finishFile = OptionalFlag(
@@ -61,7 +63,7 @@ extension ToolDeclaration {
             interrupted import goes on when the command is run again. Credentials default to etcdctl's variables \
             ETCDCTL_CACERT, ETCDCTL_CERT, ETCDCTL_KEY, ETCDCTL_USER and ETCDCTL_PASSWORD.
             """,
-        flags: EtcdFlags.source.all + [followsSource, finishFile, keepOpen, etcdPrefixes],
+        flags: EtcdFlags.source.all + [followsSource, finishFile, keepOpen, etcdPrefixes, abandonsCopy],
         examples: [
             .init("import-etcd --from http://etcd1:2379 --follow", "Copy while etcd is in use, and finish on request"),
             .init("import-etcd --from http://etcd1:2379", "Copy and finish, once its writers have stopped"),
@@ -75,7 +77,7 @@ extension ToolDeclaration {
             revisions. So that those do not fall, etcd must have been restored with a revision above the cluster's; if \
             it was not, the command says which. The cluster is only read.
             """,
-        flags: EtcdFlags.target.all + [followsSource, finishFile, etcdPrefixes, allowsLowerRevisions],
+        flags: EtcdFlags.target.all + [followsSource, finishFile, etcdPrefixes, allowsLowerRevisions, abandonsCopy],
         examples: [
             .init(
                 "export-etcd --to http://etcd1:2379 --follow", "Copy while the cluster is in use, and finish on request"
@@ -93,7 +95,11 @@ extension Tool {
             let (certificate, key) = (flags.certificateFile.declaration.name, flags.keyFile.declaration.name)
             return failUsage("'--\(certificate)' and '--\(key)' must be given together")
         }
-        guard parsed[flags.endpoints] != nil else {
+        let abandons = parsed[ToolDeclaration.abandonsCopy]
+        if abandons, followsSource || isImport && parsed[ToolDeclaration.keepOpen] {
+            return failUsage("'--abandon' copies nothing, so it cannot follow or keep a copy open")
+        }
+        guard parsed[flags.endpoints] != nil || isImport && abandons else {
             let name = flags.endpoints.declaration.name
             return failUsage("'--\(name)' must name etcd, as in: --\(name) http://etcd1:2379")
         }

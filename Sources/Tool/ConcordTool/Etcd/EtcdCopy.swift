@@ -22,6 +22,7 @@
         let isImport: Bool
 
         private var parsed: ParsedArguments { tool.parsed }
+        private var prefixes: [[UInt8]] { (parsed[ToolDeclaration.etcdPrefixes] ?? []).map { [UInt8]($0.utf8) } }
         private var keepsOpen: Bool { isImport && parsed[ToolDeclaration.keepOpen] }
 
         func run() async throws(ConcordError) -> ExitCode {
@@ -29,9 +30,9 @@
         }
 
         private func copy() throws(ConcordError) -> ExitCode {
+            if parsed[ToolDeclaration.abandonsCopy] { return try abandon() }
             let (etcd, cluster) = (try remoteEtcd(), try remoteCluster())
             let (from, to) = isImport ? (etcd, cluster) : (cluster, etcd)
-            let prefixes = (parsed[ToolDeclaration.etcdPrefixes] ?? []).map { [UInt8]($0.utf8) }
             let source = EtcdSource(from, scope: KeyScope(prefixes: prefixes))
             let run = try CopyRun(tool, sourceName: from.name, terms: .keys, keepsOpen: keepsOpen)
             if isImport, prefixes.isEmpty {
@@ -55,6 +56,28 @@
                         + "\(end.progress.position); reset what has stored one, such as a fencing token\n")
             }
             return report(end, leases: target.leasesCount, from: from.name)
+        }
+
+        private func abandon() throws(ConcordError) -> ExitCode {
+            let target = try isImport ? remoteCluster() : remoteEtcd()
+            let deletesKeys = isImport && prefixes.isEmpty
+            do throws(CopyFailure) {
+                if deletesKeys {
+                    try EtcdImportTarget.abandon(at: target)
+                } else {
+                    try EtcdWriteTarget.abandon(KeyScope(prefixes: prefixes), at: target)
+                }
+            } catch {
+                switch error {
+                case .refused(let text): throw ConcordError(.invalidArgument, detail: text)
+                case .unavailable(let text): throw ConcordError(.unreachable, detail: text)
+                }
+            }
+            let fate = deletesKeys ? "and leases are deleted" : "stay in \(target.name) until you delete them"
+            tool.console.print(
+                tool.isJSON ? ToolJSON.text(of: ["keys_deleted": deletesKeys]) : "Abandoned the copy. Its keys \(fate)."
+            )
+            return .success
         }
 
         private func report(_ end: CopyRun.End, leases: Int, from source: String) -> ExitCode {

@@ -21,9 +21,11 @@
             let origin: Origin
             let run: String
             var names: Set<String> = []
+            /// Whether any run has had `--overwrite`.
+            var hasOverwritten: Bool?
         }
 
-        private static let markerKey = Key(text: "/.concord-copy")
+        private static let markerKey = EnsembleTree.importMarkerKey
 
         let sequenceStepMax = UInt64.max
         private let client: ConcordClient
@@ -45,10 +47,12 @@
             marker = Marker(origin: origin, run: UUID().uuidString)
         }
 
+        var hasAdoptedNodes: Bool { marker.hasOverwritten == true }
         private var markerPath: String { Self.markerKey.placed(at: tree.top).text }
 
         func begin(at position: UInt64, children: [Key]) throws(CopyFailure) {
             _ = try tree.head()
+            marker.hasOverwritten = overwrites
             if let old = try readMarker() {
                 let servers = Set(marker.origin.servers)
                 guard old.origin.path == marker.origin.path, !servers.isDisjoint(with: old.origin.servers) else {
@@ -57,6 +61,7 @@
                             + "or delete \(markerPath) and the copied nodes")
                 }
                 marker.names = old.names
+                if old.hasOverwritten == true { marker.hasOverwritten = true }
             } else if !tree.top.isRoot, !overwrites, let top = try node(at: tree.top.text),
                 top.childrenCount > 0 || top.value?.bytes.isEmpty == false
             {
@@ -92,6 +97,12 @@
                 top.children = top.children?.filter(isOwn)
                 return .node(top)
             }
+        }
+
+        func news() throws(CopyFailure) -> TreeNews {
+            var news = try tree.changes()
+            news.notices.removeAll { !isOwn($0.key) }
+            return news
         }
 
         func misfit(_ node: ImportedNode) -> String? {
@@ -157,6 +168,30 @@
         }
 
         // MARK: The marker
+
+        /// Refuses a path that an unfinished copy has claimed, whose next run would overwrite whatever is put there.
+        /// - Parameter canResume: whether the caller takes over a copy to the same path.
+        static func refuseCopies(around top: Key, canResume: Bool, client: ConcordClient) async throws(ConcordError) {
+            var next: Key? = canResume ? top.parent : top
+            while let owner = next {
+                next = owner.parent
+                let path = markerKey.placed(at: owner).text
+                var found: ConcordNode?
+                do throws(ConcordError) { found = try await client.get(path).node } catch {
+                    // A token may have rights only from the top down.
+                    guard error.code == .notFound || error.status == 403 else { throw error }
+                }
+                guard let data = found?.value?.data, let other = try? JSONDecoder().decode(Marker.self, from: data)
+                else { continue }
+                let isNamed = other.names.contains { top.text == $0 || top.isBelow(Key(text: $0)) }
+                guard isNamed || !owner.isRoot || top.isRoot else { continue }
+                let servers = other.origin.servers.joined(separator: ",")
+                throw ConcordError(
+                    .invalidArgument,
+                    detail: "\(top.text) belongs to an unfinished copy from \(servers); finish that with --follow, or "
+                        + "give it up by deleting \(path)")
+            }
+        }
 
         private func isOwn(_ key: Key) -> Bool {
             guard key != Self.markerKey else { return false }

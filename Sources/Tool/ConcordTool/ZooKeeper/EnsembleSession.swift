@@ -127,7 +127,13 @@
                 $0.write(false)
             }
             try connection.send(writer.bytes, within: connectMilliseconds)
-            var reader = try connection.receive(bytesMax: ImportLimits.greetingBytesMax, within: connectMilliseconds)
+            var reader: JuteReader
+            do throws(CopyFailure) {
+                reader = try connection.receive(bytesMax: ImportLimits.greetingBytesMax, within: connectMilliseconds)
+            } catch {
+                guard lastZxid > 0, error == .unavailable("it closed the connection") else { throw error }
+                throw .unavailable("it closed the connection, as a server does that has no leader or has lost data")
+            }
             guard (try? reader.readInt()) == 0, let timeout = try? reader.readInt(), let id = try? reader.readLong(),
                 let password = try? reader.readBytes()
             else { throw .unavailable("it does not speak ZooKeeper's protocol") }
@@ -189,7 +195,11 @@
                     // The library blames the cache of tickets for a keytab that is missing or lacks the principal.
                     let keytab =
                         client.keytab.isEmpty ? "" : " as '\(client.principal)' with the keytab \(client.keytab)"
-                    do { return try call() } catch { throw .unavailable("Kerberos\(keytab): \(error.reason)") }
+                    do { return try call() } catch {
+                        let isOfKeytab = !keytab.isEmpty && error.reason.contains("No credentials cache")
+                        let advice = isOfKeytab ? "; check that the keytab can be read and has this principal" : ""
+                        throw .unavailable("Kerberos\(keytab): \(error.reason)\(advice)")
+                    }
                 }
                 func send(_ token: [UInt8]) throws(CopyFailure) -> [UInt8] {
                     var reply = try exchange(

@@ -86,6 +86,9 @@ extension Tool {
             if let misuse = misuseOfFlags(isImport: isImport) { return failUsage(misuse) }
             let copy = ZooKeeperCopy(tool: self, top: top, destination: destination)
             guard isImport else { return try await Blocking.run { () throws(ConcordError) in try copy.exportTree() } }
+            if !parsed[ToolDeclaration.dryRun] {
+                try await ClusterTreeTarget.refuseCopies(around: destination, canResume: followsSource, client: client)
+            }
             if followsSource {
                 let limits = try await importLimits()
                 return try await Blocking.run { () throws(ConcordError) in try copy.importTree(limits: limits) }

@@ -144,6 +144,8 @@
                 say("The target may have changed, so all \(terms.entries) are compared again.\(advice)")
             }
             if progress.stage == .following, report.stage != .following {
+                // A failure after this line is news, however recent the last one was.
+                report.failureAt = .now
                 say(
                     "All \(progress.entries) \(terms.entries) are equal"
                         + (progress.skipped > 0 ? ", but \(progress.skipped) more are skipped." : ".")

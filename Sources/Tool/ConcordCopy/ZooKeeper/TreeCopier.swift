@@ -15,6 +15,8 @@ package struct TreeCopier<Source: TreeSource, Target: TreeTarget>: CopyProcess {
         /// Whether it began after the goal became `finish`.
         let isFinal: Bool
         var hasGap = false
+        /// The changes that visits had found when it ended.
+        var changesCount = 0
     }
 
     /// It must not be `copy`.
@@ -159,9 +161,11 @@ package struct TreeCopier<Source: TreeSource, Target: TreeTarget>: CopyProcess {
     private mutating func beginPass(isComparison: Bool, at head: UInt64, now: UInt64) {
         let keys = Array(mirror.copied.keys) + mirror.ephemeral.keys + mirror.skipped.keys
         pass = Pass(rest: keys[...], isComparison: isComparison, head: head, startedAt: now, isFinal: goal == .finish)
-        proof = nil
+        // A visit between two final sweeps hides a writer's change from the second, so it counts as that one's finding.
+        let hasWriter = proof?.isFinal == true && proof?.changesCount != mirror.changesCount
+        if isComparison || !hasWriter { mirror.forgetFindings() }
         if isComparison { needsComparison = false }
-        mirror.forgetFindings()
+        proof = nil
         if progress.stage != .following { progress.entries = 0 }
     }
 
@@ -193,6 +197,7 @@ package struct TreeCopier<Source: TreeSource, Target: TreeTarget>: CopyProcess {
             beginPass(isComparison: true, at: head, now: now)
         } else if !ended.hasGap {
             proof = ended
+            proof?.changesCount = mirror.changesCount
             progress.stage = .following
             progress.entries = UInt64(mirror.copied.count)
             let length = ended.isComparison ? 0 : now - ended.startedAt

@@ -29,7 +29,8 @@ struct TreeMirror<Source: TreeSource, Target: TreeTarget> {
     /// The nodes that were wrong in the target although the source had not changed them.
     private(set) var differences: (count: Int, example: Key) = (0, .root)
     /// The last node that a visit has found created or changed.
-    private(set) var lastChanged: Key?
+    private(set) var lastChanged: Key? { didSet { if lastChanged != nil { changesCount += 1 } } }
+    private(set) var changesCount = 0
 
     init(_ source: Source, _ target: Target, onSkip: @escaping (Key, String) -> Void) {
         self.source = source

@@ -19,6 +19,9 @@ import Testing
         func send(_ request: TransportRequest, to endpoint: ConcordEndpoint, timeout: Duration) async -> TransportReply
         {
             if request.target.contains(".concord-copy") { return reply(404, Problem(.notFound, "no such node")) }
+            if request.target.contains("?children") {
+                return reply(200, ListingDocument(path: "/", revision: 1, nodes: []))
+            }
             guard let parsed = try? ParsedImport(request.body ?? []) else {
                 return reply(200, SettingsDocument(settings: ["value_bytes_max": 100, "nodes_changed_max": 8]))
             }

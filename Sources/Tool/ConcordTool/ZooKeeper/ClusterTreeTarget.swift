@@ -193,6 +193,24 @@
             }
         }
 
+        /// Returns the nodes from `top` down that have a child with the marker's name.
+        static func markedKeys(below top: Key, client: ConcordClient) async throws(ConcordError) -> [Key] {
+            var owners: [Key] = []
+            var cursor: String?
+            do throws(ConcordError) {
+                repeat {
+                    let page = try await client.listPage(top.text, ListOptions(recursive: true), cursor: cursor)
+                    for node in page.nodes where node.path.hasSuffix(markerKey.text) {
+                        if let owner = Key(text: node.path).parent { owners.append(owner) }
+                    }
+                    cursor = page.next
+                } while cursor != nil
+            } catch {
+                guard error.code == .notFound || error.status == 403 else { throw error }
+            }
+            return owners
+        }
+
         private func isOwn(_ key: Key) -> Bool {
             guard key != Self.markerKey else { return false }
             guard tree.top.isRoot, !key.isRoot else { return true }

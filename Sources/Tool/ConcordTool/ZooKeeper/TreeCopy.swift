@@ -60,6 +60,7 @@
             let pinger = Task { [source] in await source.keepAlive() }
             var failure: ConcordError?
             do throws(ConcordError) {
+                try await refuseCopiesBelow()
                 var visits = [Visit(key: top, isSecond: false)]
                 while !visits.isEmpty {
                     try await perform(visits)
@@ -76,6 +77,18 @@
         }
 
         private func target(of key: Key) -> Key { Key(destination.bytes + key.bytes.dropFirst(top.count)) }
+
+        /// Refuses to overwrite an unfinished copy, whose next run would undo all that programs have written since.
+        private func refuseCopiesBelow() async throws(ConcordError) {
+            guard tool.parsed[ToolDeclaration.overwrite], !tool.parsed[ToolDeclaration.dryRun] else { return }
+            let owners = try await ClusterTreeTarget.markedKeys(below: destination, client: tool.client)
+            for owner in owners {
+                let key = Key(top.bytes + owner.bytes.dropFirst(destination.count))
+                let replies = try await source.exchange([EnsembleRequest(.getACL, key)])
+                guard replies[0].error != ZooKeeperError.noNode.rawValue else { continue }
+                try await ClusterTreeTarget.refuseCopies(around: owner, canResume: false, client: tool.client)
+            }
+        }
 
         // MARK: Reading
 

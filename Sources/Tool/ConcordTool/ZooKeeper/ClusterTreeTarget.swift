@@ -23,6 +23,8 @@
             var names: Set<String> = []
             /// Whether any run has had `--overwrite`.
             var hasOverwritten: Bool?
+            /// The source's zxid when the last run began.
+            var zxid: UInt64?
         }
 
         private static let markerKey = EnsembleTree.importMarkerKey
@@ -53,12 +55,18 @@
         func begin(at position: UInt64, children: [Key]) throws(CopyFailure) {
             _ = try tree.head()
             marker.hasOverwritten = overwrites
+            marker.zxid = position
             if let old = try readMarker() {
                 let servers = Set(marker.origin.servers)
                 guard old.origin.path == marker.origin.path, !servers.isDisjoint(with: old.origin.servers) else {
                     throw .refused(
                         "Concord holds an unfinished copy from \(old.origin.servers.joined(separator: ",")); finish it, "
                             + "or delete \(markerPath) and the copied nodes")
+                }
+                if let zxid = old.zxid, position < zxid {
+                    throw .refused(
+                        "ZooKeeper's zxid has fallen from \(zxid) to \(position), so it has lost data that the copy "
+                            + "may still hold; to replace the copy, delete \(markerPath) and the copied nodes")
                 }
                 marker.names = old.names
                 if old.hasOverwritten == true { marker.hasOverwritten = true }

@@ -28,6 +28,8 @@ package final class EtcdImportTarget: CopyTarget {
         step.begins = true
         if case .failure(let status) = try remote.result(of: .importStep(step)) {
             guard status.message.hasSuffix("already has etcd keys or leases") else { throw remote.refusal(status) }
+            // The only key may be a marker, which a listing by prefix does not show.
+            try EtcdWriteTarget.refuseOtherCopies(at: remote, overlapping: source.scope)
             throw remote.refusal(status, advice: "to move in beside them, name the new keys with --prefix")
         }
         try checkOrigin()

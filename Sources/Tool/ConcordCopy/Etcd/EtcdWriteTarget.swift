@@ -155,7 +155,7 @@ package final class EtcdWriteTarget: CopyTarget {
     }
 
     /// The next run of such a copy would overwrite this one, even after it has gone into use.
-    private static func refuseOtherCopies(at remote: any RemoteEtcd, overlapping scope: KeyScope) throws(CopyFailure) {
+    static func refuseOtherCopies(at remote: any RemoteEtcd, overlapping scope: KeyScope) throws(CopyFailure) {
         let read = RemoteCall.Read(EtcdRange(prefix: KeyScope.markerPrefix), limit: CopyLimits.pageKeys.upperBound)
         let markers = try remote.reply(to: .read(read))
         guard !markers.hasMore else { throw .refused("\(remote.name) holds too many unfinished copies") }

@@ -15,7 +15,10 @@ import Testing
         Wrong(name: "kind 0", bytes: "00 04000000 0000 0200", error: .invalid),
         Wrong(name: "kind 5", bytes: "05 04000000 0000 0200", error: .invalid),
         Wrong(name: "kind 31", bytes: "1f 04000000 0000 0200", error: .invalid),
-        Wrong(name: "change of members, flag 1", bytes: "12 0a000000 0100 00000000 00000000", error: .invalid),
+        Wrong(name: "change of members, flag 2", bytes: "12 0a000000 0200 00000000 00000000", error: .invalid),
+        Wrong(
+            name: "empty assignments", bytes: "12 16000000 0100 00000000 00000000 00000000 00000000 00000000",
+            error: .invalid),
         Wrong(name: "65 members to add", bytes: "12 0a000000 0000 41000000 00000000", error: .tooLong),
         Wrong(name: "65 members to remove", bytes: "12 0a000000 0000 00000000 41000000", error: .tooLong),
         Wrong(name: "cancel, flag 1", bytes: "13 02000000 0100", error: .invalid),

@@ -96,6 +96,12 @@ import Testing
         #expect(idle(seconds: 5, sync: 2) == 2)
     }
 
+    @Test mutating func `a disk stays slow after the writes that have shown it`() {
+        #expect(idle(seconds: 10, sync: 1) == 1)
+        for _ in 0..<20 { pace.noteSync(nanoseconds: 150_000_000) }
+        for _ in 0..<10 { #expect(idle(seconds: 1, sync: 150) > 100) }
+    }
+
     @Test mutating func `an idle member finds slow syncs, but not a single one`() {
         #expect(idle(seconds: 1, sync: 900) == 0)
         #expect(idle(seconds: 2, sync: 1) == 1)

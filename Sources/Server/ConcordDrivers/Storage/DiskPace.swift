@@ -20,6 +20,9 @@ package struct DiskPace {
 
     package mutating func noteSync(nanoseconds: UInt64) {
         writeMicroseconds = (7 * writeMicroseconds + nanoseconds / 1000) / 8
+        // Probes from before the disk became slow would outvote the first ones after a burst of writes.
+        let least = min(writeMicroseconds, nanoseconds / 1000) / 2
+        probes.removeAll { $0.microseconds < least }
     }
 
     /// Takes the probes since the last call, and returns the time of a write in microseconds.

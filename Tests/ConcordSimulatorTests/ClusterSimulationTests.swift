@@ -30,11 +30,6 @@ import Testing
         #expect(Set(hashes).count == hashes.count)
     }
 
-    @Test(arguments: [2447, 3699, 12_000_001_748, 12_000_003_686, 12_000_003_872, 14_000_000_321] as [UInt64])
-    func `seeds pass in which old reports, a slow disk or clock, or equal writes could mislead`(seed: UInt64) {
-        #expect(SeedResult.run(SimulationPlan(seed: seed)).problems == [])
-    }
-
     @Test func `tracing does not change a run`() {
         let quiet = ClusterSimulation(seed: 42)
         quiet.run()

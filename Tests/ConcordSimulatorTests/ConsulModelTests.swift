@@ -43,10 +43,6 @@ import Testing
             state = copy
         }
     }
-
-    @Test(.optimized) func `a run ends although a missing member holds the feature level back`() {
-        #expect(SeedResult.run(SimulationPlan(seed: 3_000_000_996)).problems == [])
-    }
 }
 
 extension ConsulRequests {

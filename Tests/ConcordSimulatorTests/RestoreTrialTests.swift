@@ -17,13 +17,6 @@ import Testing
         #expect(reached == expected)
     }
 
-    /// In these seeds, a member that the restored cluster has added restarts without `--join` and forms its own cluster.
-    /// The restored leader connects before the new cluster id is durable.
-    @Test(arguments: [2032, 5832, 6248, 10400] as [UInt64])
-    func `a member does not follow another cluster's leader that connected while it was forming`(seed: UInt64) {
-        #expect(RestoreTrial(seed: seed).run() == [])
-    }
-
     @Test func `the same seed produces the same restore trial`() {
         let ends = [8, 16, 8, 16].map { (seed: UInt64) in
             let trial = RestoreTrial(seed: seed)

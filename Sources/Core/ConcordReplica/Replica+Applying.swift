@@ -16,6 +16,10 @@ struct ApplyBacklog: Sendable {
     var isEmpty: Bool { head == entries.count }
     var first: Entry? { isEmpty ? nil : entries[head] }
 
+    var invariants: Invariants {
+        ["the backlog's bytes are counted": bytes == entries[head...].reduce(0) { $0 + $1.bytes }]
+    }
+
     subscript(position: Int) -> Entry? { position < count ? entries[head + position] : nil }
 
     mutating func append(moving committed: inout [Entry]) {

@@ -64,6 +64,9 @@ package final class ScriptedMember {
     package private(set) var finished = Finished()
 
     private var core: Member
+    private var watch = InvariantWatch()
+    /// Whether a test has changed the replica by hand, and may have damaged its state.
+    private var wasHandled = false
     private var worker: SnapshotWorker<SimulatedDisk>
     private var writes: [LogWrite] = []
     private var reads: [LogIndex] = []
@@ -87,6 +90,7 @@ package final class ScriptedMember {
         get { core.replica }
         _modify {
             hasInput = true
+            wasHandled = true
             yield &core.replica
         }
     }
@@ -154,7 +158,11 @@ package final class ScriptedMember {
         core.endTurn(self, after: intake)
         probes += effects.probes.map { ($0.id, $0.probe, now) }
         core.withReplica { view.refresh(&$0, now: now) }
-        if halt == nil { try checkStatus() }
+        guard halt == nil else { return effects }
+        try checkStatus()
+        if let broken = core.withReplica({ watch.look(at: &$0, checksState: !wasHandled) }) {
+            throw Violation("\(name): \(broken)")
+        }
         return effects
     }
 
@@ -185,9 +193,9 @@ package final class ScriptedMember {
         guard (2...20).contains(status.waitingRequests) else { return }
         // The leader holds each keep-alive under the id 0.
         let held = replica.heldRequests.map(\.rawValue)
-        guard Set(held).subtracting([0]).count + held.count(where: { $0 == 0 }) == status.waitingRequests,
-            replica.leftovers.allSatisfy({ $0.size == 0 })
-        else { throw Violation("\(name) holds \(held) and \(replica.leftovers) for \(status.waitingRequests)") }
+        guard Set(held).subtracting([0]).count + held.count(where: { $0 == 0 }) == status.waitingRequests else {
+            throw Violation("\(name) holds \(held) for \(status.waitingRequests)")
+        }
     }
 
     // MARK: Work beside the turns

@@ -93,6 +93,9 @@ struct Swarm {
             table += "\(occurrence.rawValue)\n"
         }
         for mark in Sometimes.allCases { table += "\(summary.coverage[mark]) seeds: \(mark.rawValue)\n" }
+        for rareCase in RareCase.allCases {
+            if let seed = summary.rareSeeds[rareCase] { table += "first in \(seed): \(rareCase.rawValue)\n" }
+        }
         if summary.eventsCount > 0 { print(table) }
         let ratio = usage.processor > 0 ? summary.virtualHours * 3600 / usage.processor : 0
         print(

@@ -89,7 +89,7 @@ import Testing
         cluster.pass(100)
         report(to: [])
         #expect(revision(last) == 1)
-        #expect(cluster.replicas.flatMap(\.leftovers).allSatisfy { $0.size == 0 })
+        #expect(cluster.replicas.flatMap { $0.brokenInvariants() } == [])
     }
 
     @Test func `held writes take effect once under the next leader`() {

@@ -1,3 +1,4 @@
+import ConcordBytes
 import ConcordModel
 
 /// A request that waits until its lock claim is granted or removed.
@@ -8,10 +9,6 @@ struct LockWaitingRequest: Sendable {
 }
 
 /// The requests on this member that wait for a lock.
-///
-/// Invariants:
-/// - A request is in `claims` exactly if it is in that claim's list in `waiters`.
-/// - No list in `waiters` is empty.
 struct LockWaits: Sendable {
     private var waiters: [LockClaim: [LockWaitingRequest]] = [:]
     private var claims: [RequestID: LockClaim] = [:]
@@ -30,6 +27,15 @@ struct LockWaits: Sendable {
 
     /// The requests that either index refers to, with repetitions.
     var heldRequests: [RequestID] { waiters.values.joined().map(\.request) + claims.keys }
+
+    var invariants: Invariants {
+        [
+            "each waiter has its claim": waiters.allSatisfy { claim, list in
+                !list.isEmpty && list.allSatisfy { claims[$0.request] == claim }
+            },
+            "no other request has a claim": waiters.values.joined().count == claims.count,
+        ]
+    }
 
     func contains(_ claim: LockClaim) -> Bool { waiters[claim] != nil }
 

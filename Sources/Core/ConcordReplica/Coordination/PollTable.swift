@@ -1,3 +1,4 @@
+import ConcordBytes
 import ConcordModel
 import ConcordState
 
@@ -62,6 +63,13 @@ struct PollTable: Sendable {
             ? subjects.flatMap { bySubject[$0] ?? [] }
             : bySubject.filter { subjects.contains($0.key) }.flatMap(\.value)
         return found.sorted { $0.rawValue < $1.rawValue }
+    }
+
+    var invariants: Invariants {
+        [
+            "each poll is under its subject": waiting.allSatisfy { bySubject[$1.poll.subject]?.contains($0) == true },
+            "the subjects have no other polls": bySubject.values.reduce(0) { $0 + max($1.count, 1) } == waiting.count,
+        ]
     }
 
     func due(at now: UInt64) -> [RequestID] {

@@ -1,3 +1,4 @@
+import ConcordBytes
 import ConcordModel
 import ConcordRaft
 
@@ -255,14 +256,23 @@ struct WriteDispatcher: Sendable {
         return commands
     }
 
-    /// See `Replica.leftovers`.
-    var leftovers: [(name: String, size: Int)] {
-        let pending: [Int] = sequences.compactMap { table[$0]?.command.waitingBytes }
+    var invariants: Invariants {
+        var (copy, heldOwn, followersBytes) = (held, Set<UInt64>(), forwarded.reduce(0) { $0 + $1.waitingBytes })
+        for write in copy.remove(where: { _ in true }) {
+            switch write {
+            case .own(let sequence): heldOwn.insert(sequence)
+            case .forwarded(let command): followersBytes += command.waitingBytes
+            }
+        }
+        let pending = sequences.compactMap { sequence in table[sequence].map { (sequence: sequence, write: $0) } }
         return [
-            ("finished writes", table.count - pending.count),
-            ("bytes of finished writes", pending.reduce(table.bytes, -)),
-            ("slots of finished writes", pending.isEmpty ? table.span : 0),
-            ("bytes of forwarded writes", forwarded.isEmpty && !holdsBack ? forwardedBytes : 0),
+            "the writes are counted": table.count == pending.count && copy.isEmpty,
+            "the writes' bytes are counted": table.bytes == pending.reduce(0) { $0 + $1.write.command.waitingBytes },
+            "the followers' bytes are counted": forwardedBytes == followersBytes,
+            "the oldest slot has a write": table.first == pending.first?.sequence ?? table.end,
+            "a held write is in the queue": pending.allSatisfy { !$0.write.isHeld || heldOwn.contains($0.sequence) },
+            "no unsent write is forgotten": retryAt != nil
+                || pending.allSatisfy { $0.write.sentAt != nil || $0.write.isHeld || $0.sequence >= nextToSend },
         ]
     }
 }

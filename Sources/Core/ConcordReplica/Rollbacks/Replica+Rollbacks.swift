@@ -1,6 +1,6 @@
 import ConcordBytes
 import ConcordModel
-import ConcordRaft
+package import ConcordRaft
 import ConcordStorage
 
 // Notices a data directory that has gone back in time, or has been removed. See docs/internals/decisions/0053.
@@ -48,17 +48,25 @@ extension Replica {
             runs.wantsPosition = true
             return
         }
-        let promise = raft?.promise(of: peer.id) ?? DiskPromise()
-        send(.recollection(Recollection(sender: runs.own, receiver: runs[peer.id], promise: promise)), to: peer.id)
+        send(.recollection(recollection(of: peer.id)), to: peer.id)
+    }
+
+    package func recollection(of peer: MemberID) -> Recollection {
+        Recollection(sender: runs.own, receiver: runs[peer], promise: raft?.promise(of: peer) ?? DiskPromise())
     }
 
     mutating func receive(_ recollection: Recollection, from sender: MemberID) {
         runs.heard(sender, recollection.sender)
+        if let evidence = evidence(in: recollection, of: sender) { haltAfterRollback(evidence) }
+    }
+
+    /// - Returns: `nil` if this member has all that a peer remembers of it.
+    package func evidence(in recollection: Recollection, of sender: MemberID) -> RollbackEvidence? {
         if recollection.receiver.boot >= record.boot, recollection.receiver != runs.own {
-            haltAfterRollback(.laterRun(witness: sender))
-        } else if !(raft?.keeps(recollection.promise) ?? (recollection.promise == DiskPromise())) {
-            haltAfterRollback(.brokenPromise(witness: sender))
+            return .laterRun(witness: sender)
         }
+        let isKept = raft?.keeps(recollection.promise) ?? (recollection.promise == DiskPromise())
+        return isKept ? nil : .brokenPromise(witness: sender)
     }
 
     /// Whether a request for a vote comes too early. Its sender asks again.

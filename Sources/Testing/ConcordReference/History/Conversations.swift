@@ -60,6 +60,9 @@ package final class APICall {
 
     /// When the member could begin with it.
     package var startedAt: Int { max(sent.time, previous.map { $0.answered?.time ?? .max / 2 } ?? 0) }
+    package var asksDoctorBeyondLimit: Bool {
+        request.template == "/v1/doctor" && conversation.flaw == .isOneTooMany && response != nil
+    }
     /// When the client stopped waiting for the response.
     var ended: Moment { answered ?? conversation.closed ?? sent }
 }

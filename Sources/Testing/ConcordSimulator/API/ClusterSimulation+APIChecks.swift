@@ -56,6 +56,7 @@ extension ClusterSimulation {
             var action = LoggedCommand.Action.none
             if !isCopy, ![.superseded, .otherTerm].contains(committed.outcome.refusalCode) {
                 let calls = api.labels.calls(for: command)
+                if calls.count > 2, command.retry == .none { coverage.met(.equalWrites) }
                 if command.retry != .none, !operations.contains(command.operation.essence) {
                     operations.append(command.operation.essence)
                 }

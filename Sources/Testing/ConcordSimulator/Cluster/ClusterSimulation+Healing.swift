@@ -75,6 +75,7 @@ extension ClusterSimulation {
                 guard healing?.quorum.contains(member.position) == false, !member.isPaused else { continue }
                 problem("\(member.name) still leads, and has reached nobody for ten election timeouts")
             }
+            if !strandedMembers.isEmpty, !wire.clients.isEmpty { coverage.met(.clientsAtStrandedMember) }
             for member in usableMembers { demandService(of: member, timeout: 3000) }
             if plan.hasHealthChecks { beginHealthFinale() }
             events.schedule(.stage(.over), at: now + ClusterSimulation.lastStageMicroseconds)
@@ -111,6 +112,7 @@ extension ClusterSimulation {
         if members.contains(where: { $0.running?.replica.isLeader == true && !quorum.contains($0.position) }) {
             coverage.reached(.leaderOutsideQuorum)
         }
+        if network.carriesDelayedMessage(now: now) { coverage.met(.delayedMessageAtHealing) }
         network.healAll(now: now)
         if plan.hasFixedLatency { network.conditions.delayMicroseconds = 70...70 }
         for member in members {
@@ -169,6 +171,7 @@ extension ClusterSimulation {
     }
 
     private func keepBroken(_ member: SimulatedMember, _ random: inout SeededRandom) {
+        noteGone(member)
         switch random.below(5) {
         case 0:
             member.isHeldDown = true
@@ -198,7 +201,9 @@ extension ClusterSimulation {
     private func allowForClock(of leader: SimulatedMember) {
         let margin = RaftLimits.marginTimeoutsMax * 250
         let end = leader.clock.time(ofMilliseconds: leader.clock.milliseconds(now) + margin)
-        if end > now + margin * 1000 { delayPromise(until: end - margin * 1000) }
+        guard end > now + margin * 1000 else { return }
+        coverage.met(.leaderWithSlowClock)
+        delayPromise(until: end - margin * 1000)
     }
 
     /// No leader can commit before its follower has caught up, so the bound counts from the last part.
@@ -207,6 +212,7 @@ extension ClusterSimulation {
             members.contains(where: { $0.diskDelay.until == .max && $0.isLeader })
         else { return }
         traceEvent("\(member.name) gets a part of a snapshot from a slow disk")
+        coverage.met(.catchUpFromSlowDisk)
         delayPromise(until: now)
     }
 
@@ -217,6 +223,7 @@ extension ClusterSimulation {
         else { return }
         traceEvent("\(member.name) reads entries up to \(last.rawValue) from a slow disk")
         self.healing?.slowlyRead = last
+        coverage.met(.catchUpFromSlowDisk)
         delayPromise(until: now)
     }
 
@@ -308,6 +315,7 @@ extension ClusterSimulation {
     }
 
     func recordCoverage() {
+        noteRareEnd()
         let losses = members.reduce(into: SectorLosses()) { $0.add($1.disk.losses) }
         coverage.count(.lostSectors, losses.lost)
         coverage.count(.tornSectors, losses.torn)

@@ -40,7 +40,10 @@ extension ClusterSimulation {
             {
                 problem("\(member.name) campaigns although the quorum has a healthy leader")
             }
-            if raftStatus.role == .candidate { maybeSilenceCandidate(member) }
+            if raftStatus.role == .candidate {
+                noteCandidate(member, in: raftStatus.term.rawValue)
+                maybeSilenceCandidate(member)
+            }
             guard raftStatus.role == .leader, let id = member.id else { return }
             if member.position >= plan.members { coverage.reached(.newMemberLeads) }
             if invariants.committedCount > 0 { coverage.count(.electionsAfterTheFirst) }

@@ -180,6 +180,7 @@ extension ClusterSimulation {
 
     func finishShutdown(of member: SimulatedMember) {
         traceEvent("\(member.name) has shut down")
+        coverage.reached(.stopEnded)
         for link in wire.links where link.member === member && link.process == member.process { checkOwesNothing(link) }
         crash(member, cuttingPower: false)
     }
@@ -199,6 +200,7 @@ extension ClusterSimulation {
         traceEvent("\(member.name) \(cuttingPower ? "loses power" : "is killed")")
         forgetDamageOfMemory(member)
         member.resetProcess()
+        noteGone(member)
         for other in members where other.isUp {
             network.close(member.position, other.position)
             guard let id, !network.isCut(from: member.position, to: other.position) else { continue }
@@ -255,6 +257,8 @@ extension ClusterSimulation {
             let dialerIdentity = dialer.identity, let acceptorIdentity = acceptor.identity
         else { return retryConnect(dialer, acceptor) }
         endurance?.shookHands(dialer.position, acceptor.position)
+        noteReconnect(of: dialer, to: acceptor)
+        noteReconnect(of: acceptor, to: dialer)
         step(dialer, .peerConnected(acceptorIdentity))
         step(acceptor, .peerConnected(dialerIdentity))
         guard healing == nil, plan.classes.contains(.wipe), formedMembers.isEmpty, faultRandom.chance(percent: 5) else {

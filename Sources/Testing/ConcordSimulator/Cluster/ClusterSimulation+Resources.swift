@@ -1,6 +1,7 @@
 import ConcordGateway
 import ConcordRaft
 import ConcordReplica
+import ConcordScripted
 import ConcordStorage
 
 // Checks that members release memory, file descriptors and disk space. A run is too short for a leak to exhaust any of
@@ -21,14 +22,12 @@ extension ClusterSimulation {
     // MARK: Memory
 
     private func checkTables(of member: SimulatedMember) {
-        guard let (held, leftovers) = member.running?.withReplica({ ($0.heldRequests, $0.leftovers) }) else { return }
+        guard let held = member.running?.withReplica({ $0.heldRequests }) else { return }
         if let request = held.filter(member.answered.contains).map(\.rawValue).min() {
             problem("\(member.name) still holds request \(request), which it has answered")
         }
-        // The result of a job brings changed locks, which the turn that follows it reports.
-        for (name, size) in leftovers where size != 0 && !(name == "changed locks" && member.isInTurn) {
-            problem("\(member.name) still holds \(size) \(name)")
-        }
+        member.watch.insist(onState: member.isLeader)
+        checkInvariants(of: member)
     }
 
     /// Applies the plan's limit on pending writes. It ends with the faults, because a healed quorum must serve every

@@ -17,7 +17,10 @@ final class SimulatedLoop: MemberOwner {
         self.member = member
     }
 
-    func intercept(_ requests: inout [ReplicaRequest]) { simulation.lastRequest += UInt64(requests.count) }
+    func intercept(_ requests: inout [ReplicaRequest]) {
+        simulation.lastRequest += UInt64(requests.count)
+        for request in requests { simulation.noteRequest(request, at: member) }
+    }
 
     func perform(_ effects: inout ReplicaEffects) {
         halt = effects.halt
@@ -40,6 +43,7 @@ extension ClusterSimulation {
         guard !member.isPaused else { return member.unreadInputs.append(input) }
         if case .request(let request) = input {
             member.deadlines[request.id] = member.clock.milliseconds(now) + request.timeoutMilliseconds
+            noteRequest(request, at: member)
         }
         openTurn(of: member)
         member.running?.step(input)
@@ -71,7 +75,11 @@ extension ClusterSimulation {
         endurance?.endedTurn(of: member.position)
         for violation in invariants.violations { problem(violation) }
         if let halt = loop.halt { return handleHalt(member, halt) }
+        checkInvariants(of: member)
         guard !running.shutdown.hasEnded else { return finishShutdown(of: member) }
+        if running.shutdown.isUnderWay {
+            member.idleSince = running.gateway.member.status.waitingRequests > 0 ? nil : member.idleSince ?? now
+        }
         scheduleTick(of: member)
     }
 
@@ -95,6 +103,7 @@ extension ClusterSimulation {
         for (peer, message) in effects.messages { send(message, from: member, id, to: peer) }
         if let position = member.running?.withReplica({ $0.consensusPosition }) {
             checkState(of: member, position)
+            checkNoFalseRollback(after: member, position)
             takeSnapshotEffects(effects, of: member)
             checkTransfer(of: member, position)
         }

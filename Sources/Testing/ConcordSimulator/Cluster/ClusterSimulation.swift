@@ -77,6 +77,11 @@ package final class ClusterSimulation {
     var unserved: [(position: Int, what: String)] = []
     var upgrades = Upgrades()
     var leadWatch = LeadWatch()
+    var roomWatch = RoomWatch()
+    /// When the latest grant or renewal of each lease was sent that has been acknowledged.
+    var renewedAt: [LeaseID: UInt64] = [:]
+    /// The candidates of the latest term that has had one.
+    var candidates: (term: UInt64, members: [SimulatedMember]) = (0, [])
     /// The random source for fault decisions made during the run.
     var faultRandom: SeededRandom
     var jobRaces: JobRaces
@@ -128,7 +133,7 @@ package final class ClusterSimulation {
         if let endurance = plan.endurance { startEndurance(endurance) } else { startWireClients() }
         events.schedule(.trickle, at: random.below(500_000))
         if plan.classes.contains(.upgrade) { drawBuilds(&random) }
-        if plan.hasSites { measureMachines() }
+        if plan.hasMachines { startMachines() }
         if plan.hasHealthChecks { startRegistrants() }
         for member in members {
             setRate(of: member, &random)
@@ -185,6 +190,7 @@ package final class ClusterSimulation {
         let restores = RestoreTrial(seed: plan.seed)
         for what in restores.run() { problem(what) }
         for mark in restores.reached { coverage.reached(mark) }
+        if restores.hasHeardOtherLeader { coverage.met(.leaderOfOtherCluster) }
     }
 
     /// Stops a run that never settles. The longest valid run needs far fewer events.

@@ -97,6 +97,8 @@ package enum Sometimes: String, CaseIterable, Sendable {
     case joinOfOtherClusterRefused = "a member of one cluster refused to join another"
     case pinnedStartRefused = "a pinned member refused its directory"
     case snapshotDuringJob = "a snapshot replaced the state while a job applied an entry"
+    case stopEnded = "a member that stopped as planned exited by itself"
+    case roomLogged = "the leader logged the room of the members' machines"
     case tenMinutes = "ten minutes of cluster clock"
     case leaderOverruled = "a voter reached a target that the leader could not"
     case probeStalled = "a member was paused for the whole timeout of a probe"
@@ -168,6 +170,8 @@ package struct Coverage: Equatable, Sendable {
     package private(set) var marks = Array(repeating: 0, count: Sometimes.allCases.count)
     /// The number of runs added.
     package private(set) var runs = 0
+    /// Only the coverage of a single run has these.
+    package private(set) var rareCases: Set<RareCase> = []
 
     package init() {}
 
@@ -180,6 +184,8 @@ package struct Coverage: Equatable, Sendable {
         guard let position = Sometimes.allCases.firstIndex(of: mark) else { return }
         marks[position] += 1
     }
+
+    mutating func met(_ rareCase: RareCase) { rareCases.insert(rareCase) }
 
     package subscript(occurrence: CountedEvent) -> Int {
         Coverage.position(of: occurrence).map { occurrences[$0] } ?? 0

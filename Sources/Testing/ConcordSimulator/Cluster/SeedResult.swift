@@ -50,6 +50,8 @@ package struct SwarmSummary: Sendable {
     package private(set) var eventsCount: UInt64 = 0
     package private(set) var operationsCount = 0
     package private(set) var shapes = ShapeCoverage()
+    /// The lowest seed that has reached each case.
+    package private(set) var rareSeeds: [RareCase: UInt64] = [:]
     private var kind = SeedKind.tree
 
     package init() {}
@@ -59,6 +61,9 @@ package struct SwarmSummary: Sendable {
         kind = SeedKind(of: result.seed)
         if !result.problems.isEmpty { failed.append(result) }
         coverage.add(run: result.coverage)
+        for rareCase in result.coverage.rareCases {
+            rareSeeds[rareCase] = min(rareSeeds[rareCase] ?? .max, result.seed)
+        }
         shapes.merge(result.shapes)
         virtualMicroseconds += result.virtualMicroseconds
         eventsCount += result.eventsCount

@@ -3,6 +3,7 @@ import ConcordGateway
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordScripted
 import ConcordStorage
 
 /// A member of the simulated cluster: the production `Member` and storage on a simulated disk, plus the state that a
@@ -47,7 +48,8 @@ final class SimulatedMember {
     /// Writes not yet reported as durable, with their issue times on the member's clock.
     private(set) var unfinishedWrites: [(sequence: WriteSequence, milliseconds: UInt64)] = []
     /// The longest that this process has waited for a write, on the member's clock.
-    private var slowestWriteMilliseconds: UInt64 = 0
+    private(set) var slowestWriteMilliseconds: UInt64 = 0
+    private(set) var firstWriteMilliseconds: UInt64?
     /// Whether the disk was too full to create the next segment.
     var isOutOfSpace = false
     /// When this leader's disk was first seen to exceed the hang timeout, on the member's clock.
@@ -62,6 +64,12 @@ final class SimulatedMember {
     /// The deadline of each pending request, in milliseconds on the member's clock.
     var deadlines: [RequestID: UInt64] = [:]
     var answered: Set<RequestID> = []
+    /// When each pending grant or renewal of a lease arrived.
+    var leaseRequests: [RequestID: UInt64] = [:]
+    var watch = InvariantWatch()
+    var lastPosition: ConsensusPosition?
+    /// Since when a stopping process has had no request to answer.
+    var idleSince: UInt64?
     /// The last append or heartbeat received from a leader.
     var leaderContact: LeaderContact?
     /// Counts the pre-vote requests that arrived while the member had no live leader and that it has yet to grant.
@@ -147,6 +155,8 @@ final class SimulatedMember {
 
     var isUp: Bool { running != nil }
 
+    var holdsWaits: Bool { running?.withReplica { $0.heldWaitsCount > 0 } == true }
+
     var isInTurn: Bool { running?.isInTurn == true }
 
     func stepLogWorker() throws(StorageError) -> LogResult? {
@@ -166,6 +176,7 @@ final class SimulatedMember {
     func finished(_ sequence: WriteSequence, milliseconds: UInt64) {
         let issued = unfinishedWrites.first?.milliseconds ?? milliseconds
         slowestWriteMilliseconds = max(slowestWriteMilliseconds, milliseconds - issued + 1)
+        firstWriteMilliseconds = firstWriteMilliseconds ?? milliseconds - issued
         unfinishedWrites.removeAll { $0.sequence <= sequence }
     }
 
@@ -185,6 +196,7 @@ final class SimulatedMember {
         forwards = [:]
         unfinishedWrites = []
         slowestWriteMilliseconds = 0
+        firstWriteMilliseconds = nil
         diskStalledSince = nil
         isOutOfSpace = false
         diskIsBusy = false
@@ -193,6 +205,9 @@ final class SimulatedMember {
         waiting = [:]
         deadlines = [:]
         answered = []
+        leaseRequests = [:]
+        lastPosition = nil
+        idleSince = nil
         leaderContact = nil
         grantablePreVotes = [:]
         handover = nil

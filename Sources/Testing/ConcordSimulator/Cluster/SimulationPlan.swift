@@ -70,6 +70,9 @@ package struct SimulationPlan: Sendable {
     /// Whether all clocks stay within the drift bound. Lease timing is guaranteed only then.
     var hasTrueClocks: Bool { classes.isDisjoint(with: [.wildDrift, .clockJump]) }
 
+    /// Whether the members measure their machines.
+    var hasMachines: Bool { hasSites || kind == .tree && !isLong && seed % 8 == 3 }
+
     /// The feature level that the clients need. Leases came with level 3.
     var featureLevelMin: UInt16 {
         kind.profile == .tree ? 1 : classes.contains(.upgrade) ? 3 : ModelLimits.featureLevel

@@ -30,12 +30,14 @@ extension ClusterSimulation {
         checkNotDiverged(in: reply, of: member)
         checkDeadline(of: reply.id, at: member)
         checkMetadata(of: reply, from: member)
+        noteLeases(in: reply, of: member)
         if plan.hasSites, case .outcome = reply.result, member.running?.withReplica({ $0.isObserver }) == true {
             coverage.reached(.observerServed)
         }
         switch reply.result {
         case .failed(.noSpace): checkRefusalForSpace(by: member)
         case .failed(.overloaded): checkOverload(of: member)
+        case .failed(.readOnly) where member.waiting[reply.id] == nil: coverage.met(.readOnlyCluster)
         case .failed(.outcomeUnknown): coverage.count(.unknownOutcomes)
         case .outcome(let outcome) where outcome.replayed: coverage.count(.replays)
         default: break

@@ -92,6 +92,8 @@ struct SimulatedNetwork {
         for link in links.indices { (links[link].cuts, links[link].extra) = (0, 0) }
     }
 
+    func carriesDelayedMessage(now: UInt64) -> Bool { links.contains { $0.extra == 0 && $0.slowUntil > now } }
+
     /// Closes the connections between two members and drops the messages in flight.
     mutating func close(_ one: Int, _ other: Int) {
         for link in [one * count + other, other * count + one] {

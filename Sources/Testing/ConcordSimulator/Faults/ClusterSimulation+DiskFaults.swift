@@ -73,6 +73,7 @@ extension ClusterSimulation {
     func handleDiskSpaceFreed(_ member: SimulatedMember) {
         guard member.isOutOfSpace else { return }
         member.isOutOfSpace = false
+        if members.contains(where: { $0.isPaused && $0.isLeader }) { coverage.met(.diskFreedDuringPause) }
         step(member, .diskSpace(isFull: false))
     }
 

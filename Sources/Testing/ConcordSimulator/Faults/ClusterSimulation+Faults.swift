@@ -14,6 +14,8 @@ enum ScheduledAction {
     case fullDisk(SimulatedMember)
     /// Terminates the process, for example after the grace period of a planned stop.
     case stopping(SimulatedMember, process: UInt64)
+    /// Checks a member that began to stop at this time.
+    case exit(SimulatedMember, process: UInt64, since: UInt64)
     /// Sends many requests at once, mostly writes.
     case burst(SimulatedMember, process: UInt64, requests: UInt64)
     /// Lists the whole tree, which may take a job.
@@ -70,7 +72,7 @@ extension ClusterSimulation {
         case .powerCutOfAll:
             counted(.powerCutsOfAll) { for member in members where member.isUp { crash(member, cuttingPower: true) } }
         case .crashInDiskOperation: if member.isUp { armCrash(member, within: 8, &random) }
-        case .plannedStop: stop(member, &random)
+        case .plannedStop: stop(members.first { $0.holdsWaits && random.chance(percent: 50) } ?? member, &random)
         case .transfer: moveLeadership(&random)
         case .wipe: wipe(member)
         case .badMemory: damageMemory(of: member, &random)
@@ -137,6 +139,14 @@ extension ClusterSimulation {
                 .perform(.burst(member, process: member.process, requests: 5 + random.below(60))),
                 at: now + random.below(50_000))
         }
+        // Among five or more, a follower that goes with it acknowledges entries that a later leader replaces.
+        if members.count >= 5, member.isLeader, random.chance(percent: 50) {
+            let minority = [alone, (alone + 1) % members.count]
+            for delay in (0..<6).map({ _ in random.below(200_000) }) {
+                events.schedule(.perform(.burst(member, process: member.process, requests: 1)), at: now + delay)
+            }
+            return cut(pairs.filter { minority.contains($0.from) != minority.contains($0.to) }, .isolations, &random)
+        }
         if random.chance(percent: 50) {
             return cut(pairs.filter { $0.from == alone || $0.to == alone }, .isolations, &random)
         }
@@ -193,6 +203,7 @@ extension ClusterSimulation {
         case .fullDisk(let member): member.disk.capacityBytes = nil
         case .stopping(let member, let process):
             if member.process == process, member.isUp { crash(member, cuttingPower: faultRandom.chance(percent: 50)) }
+        case .exit(let member, let process, let since): checkIsGone(member, process: process, since: since)
         case .burst(let member, let process, let requests):
             if member.process == process { burst(at: member, requests: requests, writePercent: 95) }
         case .listing(let member): requestListing(at: member)
@@ -259,10 +270,13 @@ extension ClusterSimulation {
     private func stop(_ member: SimulatedMember, _ random: inout SeededRandom) {
         guard member.running?.shutdown.isUnderWay == false, !member.isPaused else { return }
         coverage.count(.plannedStops)
-        // Unless it has exited by then, the process is killed.
-        let end = random.chance(percent: 70) ? now + random.below(400_000) : nil
-        if let end { events.schedule(.perform(.stopping(member, process: member.process)), at: end) }
-        if end ?? .max < plan.faultyMicroseconds {
+        // Unless it has exited by then, the process is killed. Most get all the time that the faults leave.
+        let end = random.chance(percent: 30) ? now + random.below(400_000) : plan.faultyMicroseconds - 1
+        if random.chance(percent: 75), now <= end, end < plan.faultyMicroseconds {
+            events.schedule(.perform(.stopping(member, process: member.process)), at: end)
+            for delay in [Self.stopMicroseconds.idle, Self.stopMicroseconds.limit] {
+                events.schedule(.perform(.exit(member, process: member.process, since: now)), at: now + delay)
+            }
             beginShutdown(of: member)
         } else {
             step(member, random.chance(percent: 70) ? .stepDown : .resign)

@@ -44,13 +44,6 @@ extension ClusterSimulation {
         return change
     }
 
-    /// A server measures its machine once a second, which also paces its candidacy.
-    func measureMachines() {
-        for member in members where !member.isPaused { step(member, .measured(Vitals())) }
-        checkPlaceOfLead()
-        events.schedule(.call { [unowned self] in measureMachines() }, at: now + 1_000_000)
-    }
-
     func checkPreference(of leader: SimulatedMember, for other: MemberID, in milliseconds: UInt64) {
         let name = members.first { $0.knownID == other }?.name ?? "a stranger"
         traceEvent("\(leader.name) prefers \(name), and waits for \(milliseconds) ms")
@@ -66,7 +59,7 @@ extension ClusterSimulation {
         leadWatch.dueAt = max(leadWatch.dueAt, now + milliseconds * 1010 + Self.placingMicroseconds)
     }
 
-    private func checkPlaceOfLead() {
+    func checkPlaceOfLead() {
         guard let mustServeSince, let quorum = healing?.quorum, let leader = leaderOfQuorum,
             let (term, state) = leader.running?.withReplica({ ($0.raftTerm, $0.state.members) })
         else { return }

@@ -84,6 +84,9 @@ extension RestoreTrial {
         }
         for (id, message) in effects.messages {
             guard let machine = process.links[id], let receiver = processes[machine] else { continue }
+            if case .raft = message, receiver.cluster ?? process.cluster != process.cluster, process.replica.isLeader {
+                hasHeardOtherLeader = true
+            }
             receiver.inputs.append(.peerMessage(from: process.identity.id, message))
         }
         for reply in effects.replies { try handle(reply, from: process) }

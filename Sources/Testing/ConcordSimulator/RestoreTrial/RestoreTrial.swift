@@ -24,6 +24,8 @@ package final class RestoreTrial {
     static let oldMachines = 0..<3
 
     package internal(set) var reached: Set<Sometimes> = []
+    /// See `RareCase.leaderOfOtherCluster`.
+    package internal(set) var hasHeardOtherLeader = false
     /// The virtual time in milliseconds.
     package internal(set) var now: UInt64 = 0
     var random: SeededRandom

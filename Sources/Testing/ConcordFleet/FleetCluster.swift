@@ -27,7 +27,8 @@ final class FleetCluster {
     private var events: [(at: UInt64, action: () throws -> Void)] = []
     private var connections: [ObjectIdentifier: Connection] = [:]
 
-    init(seed: UInt64) throws {
+    /// - Parameter heartbeat: in milliseconds. The checks of the state keep their pace in heartbeats.
+    init(seed: UInt64, heartbeat: UInt64 = 200, electionTimeout timeout: UInt64 = 1000) throws {
         random = SeededRandom(seed: seed)
         var secrets = SeededRandom(seed: random.next())
         let environment = Gateway.Environment(
@@ -36,13 +37,18 @@ final class FleetCluster {
         for name in names {
             var start = ReplicaStart(
                 inMemory: name, id: MemberID(UInt128(random.next())), listed: names, seed: random.next(), now: now)
-            start.raft = RaftSettings(heartbeatMilliseconds: 200, electionTimeoutMilliseconds: 1000)
+            start.raft = RaftSettings(heartbeatMilliseconds: heartbeat, electionTimeoutMilliseconds: timeout)
+            start.stateChecks.reportMilliseconds = 5 * heartbeat
+            start.stateChecks.disagreementTimeoutMilliseconds = 25 * heartbeat
+            start.stateChecks.pauseMilliseconds = 50 * heartbeat
             let member = ScriptedMember(start, environment: environment)
             scripted.add(member)
             serve(member)
         }
         scripted.connectAll()
-        guard try scripted.pass(20_000, until: { state.hasOwners }) != nil else { throw Violation("no cluster forms") }
+        guard try scripted.pass(100 * heartbeat, until: { state.hasOwners }) != nil else {
+            throw Violation("no cluster forms")
+        }
     }
 
     var now: UInt64 { scripted.now }
@@ -143,11 +149,12 @@ final class FleetCluster {
     // MARK: The administrator
 
     /// Needs a cluster without faults.
-    func ask(_ request: MemberRequest) throws -> ServiceResponse {
+    /// - Parameter refusals: the statuses of failure that the caller expects.
+    func ask(_ request: MemberRequest, or refusals: [Int] = []) throws -> ServiceResponse {
         var answer: ServiceResponse??
         send(request, from: "10.9.0.1", to: Int(random.below(3)), patience: 3000) { answer = .some($0) }
         while answer == nil { try pass(10) }
-        guard let response = answer ?? nil, response.status < 300 else {
+        guard let response = answer ?? nil, response.status < 300 || refusals.contains(response.status) else {
             let target = String(decoding: request.target, as: UTF8.self)
             throw Violation("\(target) got \((answer ?? nil)?.complaint ?? "no answer")")
         }

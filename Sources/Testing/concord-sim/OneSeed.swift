@@ -88,11 +88,22 @@ struct OneSeed {
 }
 
 extension SeedResult {
-    /// Runs a scenario or a fleet.
+    /// Runs a scenario, a fleet or days.
     /// - Returns: `nil` for a seed that has a `SimulationPlan`.
     static func runWithoutPlan(seed: UInt64, trace: ((String) -> Void)? = nil) -> SeedResult? {
-        guard SeedKind(of: seed) == .fleet else { return runScenario(seed: seed, trace: trace) }
-        let result = Fleet.run(seed: seed, trace: trace)
-        return SeedResult(scenario: seed, stepsCount: result.changes.count, problems: result.problem.map { [$0] } ?? [])
+        let stepsCount: Int
+        let problem: String?
+        switch SeedKind(of: seed) {
+        case .fleet:
+            let result = Fleet.run(seed: seed, trace: trace)
+            stepsCount = result.changes.count
+            problem = result.problem
+        case .days:
+            let result = Days.run(seed: seed, trace: trace)
+            stepsCount = result.judged.count
+            problem = result.problem
+        default: return runScenario(seed: seed, trace: trace)
+        }
+        return SeedResult(scenario: seed, stepsCount: stepsCount, problems: problem.map { [$0] } ?? [])
     }
 }

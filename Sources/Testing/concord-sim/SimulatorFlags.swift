@@ -41,7 +41,7 @@ enum SimulatorFlags {
         flags: [seed, seeds, kind, trace, history, faults, without, clients, faulty, jobs, append, shapes, stop],
         examples: [
             .init("--seeds 2000", "The first two thousand seeds"),
-            .init("--seeds 10000..19999 --jobs 4 --append seeds.csv", "Ten thousand others, on four cores"),
+            .init("--seeds 10000..19999 --jobs 4 --append totals.csv", "Ten thousand others, on four cores"),
             .init("--kind mixed --seeds 1000", "Clients of all protocols on the same members, with tokens"),
             .init("--kind bad-world --seeds 1000", "Links are narrow and disks slow"),
             .init("--seed 4711 --trace", "What happens in one of them"),

@@ -25,6 +25,8 @@ package enum SeedKind: String, CaseIterable, Sendable {
     case fleet
     /// The clients of `tree`, `holders` or `mixed`, with observers and priorities that change under faults.
     case sites
+    /// Hours and days in which little happens, for the rules that act only after them. It runs in `ConcordFleet`.
+    case days
 
     package static let seedsCount: UInt64 = 1_000_000_000
 

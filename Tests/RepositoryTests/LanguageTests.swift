@@ -7,7 +7,8 @@ import Testing
         "ConcordBytes", "ConcordModel", "ConcordRaft", "ConcordState", "ConcordStorage", "ConcordReplica",
         "ConcordBackup", "ConcordHTTP", "ConcordEndpoints", "ConcordAPI", "ConcordSimulator", "ConcordChecker",
         "ConcordDNS", "ConcordZooKeeper", "ConcordGateway", "ConcordHTTP2", "ConcordScripted", "ConcordCalendar",
-        "ConcordServiceFiles", "ConcordAgentCore", "ConcordFleet", "ConcordCopy",
+        "ConcordServiceFiles", "ConcordAgentCore", "ConcordFleet", "ConcordCopy", "ConcordEtcd", "ConcordConsul",
+        "ConcordFrontEnds",
     ]
 
     /// Constructs that use clocks, randomness, I/O, the environment, threads or the per-process hash seed.

@@ -28,6 +28,8 @@ package struct EndpointSettings: Sendable {
     /// The default and maximum `limit` for a page of a listing.
     package var pageNodesMax: Int
     package var pageBytesMax: Int
+    /// The approximate size limit of one line of a watch. The simulator lowers it.
+    package var eventsBytesMax = EndpointLimits.eventsBytesMax
 
     package init(
         allowedHosts: [String] = [], version: String, build: String, pageNodesMax: Int = 1000,

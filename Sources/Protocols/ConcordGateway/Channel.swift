@@ -35,6 +35,8 @@ package final class Channel {
     package let slot: Int
     package internal(set) var origin: Origin
     package let share = ChannelShare()
+    /// A stream produces its next piece only while `output` has fewer bytes.
+    package let streamBytes: Int
     package var input = ByteQueue()
     package var output = ByteQueue()
     package var stage = Stage.open
@@ -96,12 +98,16 @@ package final class Channel {
     private var backlog: ArraySlice<ArraySlice<UInt8>> = []
     private var backlogBytes = 0
 
-    init(key: UInt64, slot: Int, origin: Origin, frontEnd: any FrontEnd, queues: ChannelQueues, now: UInt64) {
+    init(
+        key: UInt64, slot: Int, origin: Origin, frontEnd: any FrontEnd, queues: ChannelQueues, streamBytes: Int,
+        now: UInt64
+    ) {
         self.key = key
         self.slot = slot
         self.origin = origin
         self.frontEnd = frontEnd
         self.queues = queues
+        self.streamBytes = streamBytes
         lastSent = now
     }
 

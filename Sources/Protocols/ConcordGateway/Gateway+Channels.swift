@@ -10,7 +10,9 @@ extension Gateway {
         among places: MemberPool? = nil
     ) -> Channel {
         let slot = channelSlots.allocate()
-        let channel = Channel(key: key, slot: slot, origin: origin, frontEnd: frontEnd, queues: queues, now: now)
+        let channel = Channel(
+            key: key, slot: slot, origin: origin, frontEnd: frontEnd, queues: queues, streamBytes: limits.streamBytes,
+            now: now)
         channels.insert(channel, at: slot)
         beginShare(of: channel, among: places)
         frontEnd.open(channel)

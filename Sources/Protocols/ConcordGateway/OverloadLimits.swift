@@ -15,6 +15,8 @@ package struct OverloadLimits: Sendable {
     package var waitsMax = 8000
     /// The memory of all connections and their watches. It binds only a member with a memory limit.
     package var connectionBytesMax = Int.max / 4
+    /// The buffered output at which a stream waits for its client, and a piece of a watch's first listing.
+    package var streamBytes = OverloadLimits.streamOutputBytes
 
     /// What a connection counts towards that, with its socket in the kernel, and what TLS and HTTP/2 add.
     package static let connectionBytes = 8 << 10

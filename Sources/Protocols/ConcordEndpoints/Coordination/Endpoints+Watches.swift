@@ -23,6 +23,7 @@ extension Endpoints {
         let withValues = !parameters.present.contains(.values) || parameters.flags.contains(.values)
         var watched = WatchedSubject(subject: WatchSubject(key, scope), content: .events(withValues: withValues))
         if let progress = parameters.progressMilliseconds { watched.progressMilliseconds = progress }
+        watched.eventsBytesMax = settings.eventsBytesMax
         let watch = WatchRequest(subject: watched.subject, after: after, isInitial: isInitial)
         return stream([watch], as: [watched], key, request, parameters)
     }
@@ -54,7 +55,7 @@ extension Endpoints {
             watched.append(
                 WatchedSubject(
                     subject: subject, content: .events(withValues: watch.values), progressMilliseconds: progress,
-                    id: JSONDocument.encode(watch.id)))
+                    id: JSONDocument.encode(watch.id), eventsBytesMax: settings.eventsBytesMax))
         }
         return stream(requests, as: watched, .root, request, parameters)
     }

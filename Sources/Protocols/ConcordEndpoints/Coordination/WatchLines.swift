@@ -64,10 +64,10 @@ enum WatchLines {
 // MARK: - Events
 
 extension WatchLines {
-    /// Encodes the events of complete revisions, one line per revision. A revision larger than
-    /// `EndpointLimits.eventsBytesMax` is split across several lines.
+    /// Encodes the events of complete revisions, one line per revision. A revision larger than `bytesMax` is split
+    /// across several lines.
     /// - Returns: the lines, grouped into parts of up to about that size to bound each connection's output buffer.
-    static func events(_ events: [Event], withValues: Bool, id: [UInt8]?) -> [[UInt8]] {
+    static func events(_ events: [Event], withValues: Bool, id: [UInt8]?, bytesMax: Int) -> [[UInt8]] {
         var parts: [[UInt8]] = []
         var writer = ByteWriter()
         func close(_ writer: inout ByteWriter) {
@@ -81,9 +81,9 @@ extension WatchLines {
             var rest = events[start..<end]
             var part: UInt64 = 1
             while !rest.isEmpty {
-                let count = length(of: rest, withValues: withValues)
+                let count = length(of: rest, withValues: withValues, bytesMax: bytesMax)
                 let isWhole = part == 1 && count == rest.count
-                if !isWhole || writer.count >= EndpointLimits.eventsBytesMax / 4 { close(&writer) }
+                if !isWhole || writer.count >= bytesMax / 4 { close(&writer) }
                 write(
                     rest.prefix(count), revision, part: isWhole ? nil : (part, isLast: count == rest.count),
                     withValues: withValues, id: id, into: &writer)
@@ -97,11 +97,11 @@ extension WatchLines {
     }
 
     /// Returns how many events fit in one line, which is always at least one.
-    private static func length(of events: ArraySlice<Event>, withValues: Bool) -> Int {
+    private static func length(of events: ArraySlice<Event>, withValues: Bool, bytesMax: Int) -> Int {
         var bytes = 0
         for (count, event) in events.enumerated() {
             bytes += event.key.bytes.count + (withValues ? event.value?.count ?? 0 : 0) + 200
-            if count > 0, bytes > EndpointLimits.eventsBytesMax { return count }
+            if count > 0, bytes > bytesMax { return count }
         }
         return events.count
     }

@@ -20,6 +20,7 @@ package struct WatchedSubject: WatchEncoder {
     var reply: CoordinationReply?
     /// False for HTTP/1.0, which gets the bare lines.
     var isChunked = true
+    var eventsBytesMax = EndpointLimits.eventsBytesMax
 
     private var withValues: Bool { content == .events(withValues: true) }
 
@@ -55,7 +56,7 @@ package struct WatchedSubject: WatchEncoder {
     }
 
     package func encode(_ events: [Event]) -> [[UInt8]] {
-        WatchLines.events(events, withValues: withValues, id: id).map(chunk)
+        WatchLines.events(events, withValues: withValues, id: id, bytesMax: eventsBytesMax).map(chunk)
     }
 
     package func encode(_ notice: WatchNotice) -> [UInt8] {

@@ -55,7 +55,7 @@ extension HTTPFrontEnd {
 
     /// Requests the next chunk once the output has drained enough, so a slow client holds at most two chunks.
     func continueBackup(_ transfer: BackupTransfer, on connection: ServedConnection) {
-        guard connection.channel.output.count <= OverloadLimits.streamOutputBytes, let stream = transfer.stream.take()
+        guard connection.channel.output.count <= connection.channel.streamBytes, let stream = transfer.stream.take()
         else { return }
         gateway.offload {
             var rest = stream

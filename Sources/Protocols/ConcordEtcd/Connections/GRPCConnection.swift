@@ -39,7 +39,7 @@ final class GRPCConnection: EtcdConnection {
     var responseBytesMax: Int { CallLimits.responseBytesMax }
     private var gateway: Gateway { frontEnd.gateway }
     /// A client that does not read its acknowledgements and responses is not read either.
-    private var hasRoom: Bool { channel.output.count < OverloadLimits.streamOutputBytes }
+    private var hasRoom: Bool { channel.output.count < channel.streamBytes }
 
     func run(_ state: StateMachine) {
         guard channel.stage == .open else { return }
@@ -51,7 +51,7 @@ final class GRPCConnection: EtcdConnection {
         }
         serveStreams(state)
         if frontEnd.isStopping { stop() }
-        hasUnsent = server.send(into: &channel.output, limit: OverloadLimits.streamOutputBytes)
+        hasUnsent = server.send(into: &channel.output, limit: channel.streamBytes)
         isScheduled = false
         if server.hasTouched || hasRoom && !channel.input.isEmpty {
             frontEnd.schedule(self)

@@ -38,7 +38,7 @@ final class GatewayConnection: EtcdConnection {
 
     var responseBytesMax: Int { CallLimits.gatewayResponseBytesMax }
     private var gateway: Gateway { frontEnd.gateway }
-    private var hasRoom: Bool { channel.unsentBytes < OverloadLimits.streamOutputBytes }
+    private var hasRoom: Bool { channel.unsentBytes < channel.streamBytes }
     private var staysOpen: Bool { keepAlive && !frontEnd.isStopping }
 
     func run(_ state: StateMachine) {

@@ -97,8 +97,7 @@ final class WatchStream<Encoder: WatchEncoder> {
         }
         switch sending {
         case .listing(let listing):
-            let nodes = listing.rest.next(
-                nodesMax: WatchLimits.eventsPerStep, bytesMax: OverloadLimits.streamOutputBytes)
+            let nodes = listing.rest.next(nodesMax: WatchLimits.eventsPerStep, bytesMax: watcher.channel.streamBytes)
             if nodes == nil { endListing(gateway) }
             return .bytes(group.encoder.encode(nodes.map(WatchNotice.initial) ?? .synced(revision)))
         case .batch(let batch): return .bytes(next(of: batch, state))
@@ -147,7 +146,7 @@ final class Watcher<Encoder: WatchEncoder> {
         self.principal = principal
     }
 
-    var hasRoom: Bool { channel.output.count < OverloadLimits.streamOutputBytes }
+    var hasRoom: Bool { channel.output.count < channel.streamBytes }
 
     /// The watches that can advance. Those that lag the most come first, so that a busy watch cannot starve the others.
     var laggingStreams: [WatchStream<Encoder>] {

@@ -174,7 +174,7 @@ final class APIClient: WireClient {
         let wasWaiting = conversation.isWaiting
         if !channel.output.isEmpty { conversation.receive(channel.output.take(channel.output.count), at: moment) }
         let isAnswered = wasWaiting && !conversation.isWaiting
-        if channel.stage == .closing, channel.unsentBytes == 0 {
+        if channel.stage == .closing, channel.unsentBytes + link.withheldBytes == 0 {
             (conversation as? HTTPConversation)?.endInput(at: moment)
         }
         if conversation is HTTPConversation, !conversation.isWaiting, channel.stage == .open,

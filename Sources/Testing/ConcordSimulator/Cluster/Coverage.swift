@@ -116,6 +116,7 @@ package enum Sometimes: String, CaseIterable, Sendable {
     case watcherCutOff = "a watcher fell behind the retained history"
 
     case transactionRolledBack = "a transaction was refused after its first step"
+    case transactionReadsRefused = "a transaction wrote, and was then refused for the size of its reads"
     case transactionReplayed = "a retried transaction was answered by a replay"
     case messageExpired = "a message reached its topic's maximum age"
     case subscriberCutOff = "a subscriber fell behind the retained messages"
@@ -124,9 +125,16 @@ package enum Sometimes: String, CaseIterable, Sendable {
     case deniedInApply = "a write lost its right between admission and apply"
     case watchLostItsRight = "a running watch lost its right"
 
+    case bytesOverQuota = "a write was refused for the bytes that its prefix holds"
+    case writesOverQuota = "a write was refused for the bytes that were written under its prefix"
+    case revisionRaised = "an import raised the revision"
+
     case etcdReadInJob = "the worker thread answered a read of an etcd client"
     case etcdWatchCompacted = "an etcd watch was compacted"
     case etcdLeaseExpired = "an etcd lease expired"
+    case etcdRangeStreamed = "an etcd range was streamed in several parts"
+    case etcdClaimReplaced = "an etcd waiter's key was deleted and created again while it waited"
+    case etcdFormerLeaderRefused = "a former leader of an etcd election could not proclaim"
     case etcdLockPassedOn = "an etcd lock was granted to an older claim"
 
     case consulQueryWoken = "a blocked Consul query was woken by a change"
@@ -135,6 +143,10 @@ package enum Sometimes: String, CaseIterable, Sendable {
     case consulSessionExpired = "a Consul session expired with a key"
     case consulLockDelayed = "a Consul lock was refused for its lock delay"
     case consulTransactionFailed = "several steps of a Consul transaction failed"
+
+    case outputBackedUp = "a narrow socket left more output behind than a stream may add to"
+    case clientLeftWithinAnswer = "a client left in the middle of an answer"
+    case memberDiedWithinAnswer = "a member was killed in the middle of an answer"
 
     case leaderKilledInBadWorld = "a leader was killed while links or disks were slow"
     case snapshotInBadWorld = "a snapshot was sent while links or disks were slow"
@@ -148,6 +160,9 @@ package enum Sometimes: String, CaseIterable, Sendable {
     case libraryItemRetaken = "an item of a work queue was handed out again"
     case libraryRunRetried = "a scheduled run was started again after one without a success"
     case libraryOccurrenceRan = "a program ran an occurrence of a calendar"
+    case libraryBodyCancelled = "the library cancelled a holder's body"
+    case libraryListingBrokeOff = "a listing of the library failed after its first page"
+    case libraryFlooded = "the library got an answer that exceeds a connection's output buffer"
     case libraryWatchRestarted = "the library's watch started again from the whole state"
 
     case greedyWroteInBulk = "a greedy token's large write succeeded beside a bystander"

@@ -52,17 +52,21 @@ package enum SeedKind: String, CaseIterable, Sendable {
         func all(from first: Sometimes, through last: Sometimes) -> [Sometimes] {
             Sometimes.allCases.drop { $0 != first }.prefix { $0 != last } + [last]
         }
+        let parts = all(from: .outputBackedUp, through: .memberDiedWithinAnswer)
         return switch self {
         case .tree: all(from: .crashWhileOpening, through: .instanceGone)
         case .holders: all(from: .renewalDuringJob, through: .watcherCutOff)
-        case .tenants: all(from: .transactionRolledBack, through: .watchLostItsRight)
-        case .etcd: all(from: .etcdReadInJob, through: .etcdLockPassedOn)
-        case .consul: all(from: .consulQueryWoken, through: .consulTransactionFailed)
+        case .tenants: all(from: .transactionRolledBack, through: .watchLostItsRight) + parts
+        case .etcd: all(from: .etcdReadInJob, through: .etcdLockPassedOn) + parts
+        case .consul: all(from: .consulQueryWoken, through: .consulTransactionFailed) + parts
         case .badWorld: all(from: .leaderKilledInBadWorld, through: .directoryRemoved)
-        case .library: all(from: .libraryReplayed, through: .libraryWatchRestarted)
+        case .library: all(from: .libraryReplayed, through: .libraryWatchRestarted) + parts
         case .neighbours: all(from: .greedyWroteInBulk, through: .greedyFilledState)
         case .sites: all(from: .observerAdded, through: .leadWithheld)
-        case .mixed: [.leaseExpired, .tokenRevoked] + Self.etcd.situations + Self.consul.situations
+        case .mixed:
+            [.leaseExpired, .tokenRevoked] + Self.etcd.situations
+                + all(from: .consulQueryWoken, through: .consulTransactionFailed)
+        case .api: [.transactionReadsRefused] + all(from: .bytesOverQuota, through: .revisionRaised) + parts
         default: []
         }
     }

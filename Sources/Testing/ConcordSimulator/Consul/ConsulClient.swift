@@ -129,6 +129,9 @@ final class ConsulClient: WireClient {
         }
         guard requestsLeft > 0 else { return nil }
         requestsLeft -= 1
+        if simulation.wire.narrow != nil, simulation.chance(4) {
+            return .steps(Array(repeating: ConsulStep(.getTree, Array("a".utf8)), count: 60), isTransaction: true)
+        }
         guard simulation.chance(number < 2 ? 25 : 65) else { return simulation.consul.requests.write() }
         let subject = simulation.consul.requests.subject()
         let index = simulation.chance(5) ? 1 << 40 : simulation.chance(60) ? indexes[subject] ?? 0 : 0

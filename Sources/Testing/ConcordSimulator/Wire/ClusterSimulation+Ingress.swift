@@ -41,7 +41,7 @@ extension ClusterSimulation {
         settings.servesEtcd = etcd.budgets != nil || neighbourhood != nil
         settings.servesZooKeeper = api != nil || neighbourhood != nil
         settings.servesConsul = consul.settings != nil || neighbourhood != nil
-        let frontEnds = FrontEnds(Endpoints(settings: .simulated), settings, port.gateway)
+        let frontEnds = FrontEnds(Endpoints(settings: endpointSettings), settings, port.gateway)
         frontEnds.http.renderMetrics = { [unowned port] in Array(port.metrics.utf8) }
         frontEnds.served.forEach(port.add)
         port.enforcesDeadlines = true

@@ -1,4 +1,5 @@
 import ConcordBytes
+import ConcordEndpoints
 import ConcordGateway
 import ConcordModel
 import ConcordRaft
@@ -33,6 +34,7 @@ struct WireWorkload {
     var laggard: SimulatedMember?
     /// A short history, which is still to be set.
     var historyRevisions: UInt64?
+    var narrow: NarrowSockets?
 
     init(seed: UInt64) {
         random = SeededRandom(seed: seed ^ 0x4150_4920_434C)
@@ -44,6 +46,7 @@ extension ClusterSimulation {
     func chance(_ percent: UInt64) -> Bool { wire.random.chance(percent: percent) }
 
     func startWireClients() {
+        wire.narrow = NarrowSockets(plan)
         if let profile = plan.kind.profile {
             startAPIClients(profile)
         } else if let neighbours = plan.neighbours {
@@ -138,12 +141,16 @@ extension ClusterSimulation {
         openTurn(of: member)
         wire.connectionsCount += 1
         let address = "10.0.\(wire.connectionsCount / 256).\(wire.connectionsCount % 256)"
+        let (gateway, streamBytes) = (ingress.port.gateway, drawNarrowSocket())
+        if wire.narrow != nil { gateway.limits.streamBytes = streamBytes ?? OverloadLimits.streamOutputBytes }
         let (conversation, channel) = seat.client.connect(to: member, ingress, from: address)
         conversation.address = address
         if trace != nil {
             conversation.trace = { [unowned self, name = seat.name] in traceEvent("\(name) at \(member.name) \($0)") }
         }
         let link = WireLink(seat, conversation, channel, to: member)
+        link.isNarrow = streamBytes != nil
+        if link.isNarrow { conversation.isHindered = true }
         wire.links.append(link)
         seat.link = link
     }
@@ -183,7 +190,7 @@ extension ClusterSimulation {
             clock: clocks.max() ?? 0)
     }
 
-    private func transmit(on link: WireLink, after delay: UInt64 = 100) {
+    func transmit(on link: WireLink, after delay: UInt64 = 100) {
         events.schedule(.wire(.arrival(link)), at: now + delay)
     }
 
@@ -204,7 +211,7 @@ extension ClusterSimulation {
     }
 
     /// The client goes away at once.
-    private func reset(_ link: WireLink) {
+    func reset(_ link: WireLink) {
         link.conversation.close(at: moment(at: link.member), byMember: false)
         wire.links.removeAll { $0 === link }
         transmit(on: link)
@@ -221,7 +228,8 @@ extension ClusterSimulation {
     func readOutput(of channel: Channel) {
         if let client = neighbourhood?.clients[ObjectIdentifier(channel)] { return client.read() }
         guard let link = wire.links.first(where: { $0.channel === channel }), now >= link.stalledUntil else { return }
-        let wasSilent = link.conversation.output.isEmpty
+        let (wasSilent, withheld) = (link.conversation.output.isEmpty, withholdOutput(on: link))
+        link.withheldBytes = withheld.count
         if !channel.output.isEmpty {
             channel.lastSent = link.member.clock.milliseconds(now)
             mixIntoEventHash(UInt64(channel.output.count))
@@ -231,6 +239,10 @@ extension ClusterSimulation {
         }
         channel.output.consume(channel.output.count)
         if wasSilent, !link.conversation.output.isEmpty { transmit(on: link) }
+        guard !withheld.isEmpty else { return }
+        channel.output.append(withheld)
+        link.speaksHTTP1 = channel.frontEnd is HTTPFrontEnd
+        pauseWithinAnswer(on: link)
     }
 
     // MARK: A member's turn
@@ -248,6 +260,7 @@ extension ClusterSimulation {
         for link in wire.links
         where link.member === member && link.process == member.process && link.channel.stage == .closed {
             checkOwesNothing(link)
+            checkAnswerWasFinished(on: link)
             link.conversation.close(at: moment(at: member), byMember: true)
             wire.links.removeAll { $0 === link }
         }

@@ -47,6 +47,11 @@ final class WireLink {
     let member: SimulatedMember
     let process: UInt64
     var stalledUntil: UInt64 = 0
+    /// Whether its socket takes only a part of the output while the faults last, and what it has last left behind.
+    var isNarrow = false
+    var withheldBytes = 0
+    /// Whether the last part came from a front end of HTTP/1.1. etcd's takes its connections over from there.
+    var speaksHTTP1 = false
     /// What the client awaited when the member began to stop.
     var owedRequest: UInt64?
 

@@ -1,6 +1,7 @@
 import ConcordBytes
 import ConcordClient
 import ConcordGateway
+import ConcordHTTP
 import ConcordModel
 import ConcordReference
 import ConcordScripted
@@ -17,6 +18,9 @@ final class LibraryWorkload {
     fileprivate var output: [(connection: UInt64, bytes: [UInt8]?)] = []
     /// The requests that the kernel of a frozen member has taken. They count even if their callers have given up.
     fileprivate var unread: [VirtualClients.Arrival] = []
+    /// For each connection with a grant or a renewal, the time from which its answer may count.
+    fileprivate var leaseRequests: [UInt64: UInt64] = [:]
+    fileprivate var frozen: Set<String> = []
     fileprivate var wakeAt = SimulationPlan.wireStartMicroseconds
     /// When the processes next get other faults; 0 until they have started.
     fileprivate var nextFault: UInt64 = 0
@@ -45,7 +49,9 @@ extension ClusterSimulation {
         do {
             let clients = try VirtualClients(
                 seed: plan.seed, members: members.map(\.name), options: options, wallStart: SimulatedClock.wallStart)
-            library = LibraryWorkload(clients, LibraryLedger(seed: plan.seed, hasTrueClocks: plan.hasTrueClocks))
+            var ledger = LibraryLedger(seed: plan.seed, hasTrueClocks: plan.hasTrueClocks)
+            if wire.narrow != nil { ledger.shelf = Shelf(hasFloods: chance(25)) }
+            library = LibraryWorkload(clients, ledger)
             events.schedule(.library, at: SimulationPlan.wireStartMicroseconds)
         } catch {
             problem("the library refuses its options: \(error)")
@@ -73,8 +79,13 @@ extension ClusterSimulation {
             }
             if wire.hasFeatures, now >= library.nextFault { disturbProcesses(of: library) }
         }
+        for case .request(let connection, _, let bytes) in arrivals { noteLeaseRequest(bytes, on: connection) }
         for arrival in exchange(&library.unread, with: []) + arrivals { handle(arrival, of: library) }
-        for complaint in library.ledger.update({ $0.problems }) { problem(complaint) }
+        let complaints = library.ledger.update { ledger in
+            ledger.validity.checkBodies(at: now, frozen: library.frozen)
+            return ledger.problems + ledger.validity.problems
+        }
+        for complaint in complaints { problem(complaint) }
         library.wakeAt = .max
         wakeLibrary(at: min(clients.nextTime ?? .max, now + 50_000))
     }
@@ -85,11 +96,29 @@ extension ClusterSimulation {
         events.schedule(.library, at: time)
     }
 
+    private func noteLeaseRequest(_ bytes: [UInt8], on connection: UInt64) {
+        guard let library, bytes.starts(with: "POST /v1/leases".utf8) else { return }
+        let lines = bytes.split(separator: 0x0A)
+        let path = lines[0].dropFirst(5).prefix { $0 != UInt8(ascii: "?") && $0 != UInt8(ascii: " ") }
+        if path.reversed().starts(with: "/keepalive".utf8.reversed()) { library.leaseRequests[connection] = now }
+        guard path.elementsEqual("/v1/leases".utf8) else { return }
+        // The client's id and the sequence number name the grant.
+        let header = lines.first { $0.starts(with: "Concord-Client".utf8) } ?? []
+        let id = String(decoding: header.split(separator: UInt8(ascii: ";")).prefix(2).joined(), as: UTF8.self)
+        library.leaseRequests[connection] = library.ledger.update { $0.validity.start(ofGrant: id, seenAt: now) }
+    }
+
     /// Freezes processes past their leases, and loses their answers.
     private func disturbProcesses(of library: LibraryWorkload) {
         for process in library.clients.processes {
             if library.nextFault == 0 { LibraryProgram(process, library.clients.clock, library.ledger).start() }
-            if healing == nil, chance(15) { process.pause() } else { process.resume() }
+            if healing == nil, chance(15) {
+                library.frozen.insert(process.name)
+                process.pause()
+            } else {
+                library.frozen.remove(process.name)
+                process.resume()
+            }
             process.loseAnswers(percent: healing == nil ? wire.random.draw(from: [0, 0, 10, 60]) : 0)
         }
         library.nextFault = healing == nil ? min(now + wire.random.below(2_000_000), plan.faultyMicroseconds + 1) : .max
@@ -122,7 +151,8 @@ extension ClusterSimulation {
                 }
             }
             for complaint in ledger.problems { problem(complaint) }
-            for mark in ledger.reached { coverage.reached(mark) }
+            for mark in ledger.reached.union(ledger.validity.reached) { coverage.reached(mark) }
+            checkCommittedStates(during: ledger.validity.tenures)
         }
     }
 }
@@ -132,6 +162,8 @@ private final class LibraryConnection: WireClient {
     private unowned let simulation: ClusterSimulation
     private let number: UInt64
     private var request: [UInt8]
+    private var answer = ByteQueue()
+    private var parser = HTTPResponseParser()
 
     init(_ simulation: ClusterSimulation, number: UInt64, request: [UInt8]) {
         self.simulation = simulation
@@ -153,8 +185,19 @@ private final class LibraryConnection: WireClient {
         guard !link.channel.output.isEmpty else { return false }
         let bytes = link.channel.output.take(link.channel.output.count)
         simulation.traceEvent("#\(number) gets \(String(decoding: bytes, as: UTF8.self).debugDescription)")
+        notePromise(in: bytes)
         pass(bytes)
         return false
+    }
+
+    private func notePromise(in bytes: [UInt8]) {
+        guard let library = simulation.library, let start = library.leaseRequests[number] else { return }
+        answer.append(bytes)
+        guard case .response(let response) = parser.parse(&answer), response.status < 300,
+            let document = WireMessage(json: response.body)
+        else { return }
+        let end = start + 1000 * UInt64(clamping: document.number(-1, "ttl_ms"))
+        library.ledger.update { $0.validity.promise(document.text("lease"), until: end) }
     }
 
     func impatience(on link: WireLink) -> UInt64? { simulation.healing == nil ? 2 : nil }

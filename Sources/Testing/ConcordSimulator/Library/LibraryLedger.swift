@@ -25,6 +25,9 @@ struct LibraryLedger {
     private(set) var workersCount = 0
     private(set) var problems: [String] = []
     var reached: Set<Sometimes> = []
+    var validity = HolderLedger()
+    /// Only runs with narrow sockets have one.
+    var shelf: Shelf?
 
     private let hasTrueClocks: Bool
     /// How often each counter may have been incremented. Every write has a counter of its own.
@@ -120,9 +123,12 @@ struct LibraryLedger {
             if view.revision != nil { reached.insert(.libraryWatchRestarted) }
             expect(revision >= view.revision ?? 0, "the watch of \(program) goes back to \(revision)")
             view.versions = Dictionary(nodes.map { ($0.path, $0.version) }, uniquingKeysWith: max)
+            expect(view.versions.count == nodes.count, "the watch of \(program) has a node twice in one state")
+            expectWholeShelf(in: nodes.map { ($0.path, $0.value) }, of: "a watch's state", mayBeEmpty: true)
             view.revision = revision
         case .changes(let changes, let revision):
             expect(revision > view.revision ?? .max, "the watch of \(program) repeats \(revision)")
+            expectWholeShelf(in: changes.map { ($0.path, $0.value) }, of: "revision \(revision)", mayBeEmpty: true)
             for change in changes {
                 let version = view.versions[change.path, default: 0] + (change.kind == .put ? 1 : 0)
                 expect(change.version == version, "the watch of \(program) has missed a change before \(change)")

@@ -7,7 +7,7 @@ import ConcordTestKit
 struct LibraryProgram: Sendable {
     private let process: VirtualProcess
     private let clock: VirtualClock
-    private let ledger: SharedLedger
+    let ledger: SharedLedger
 
     init(_ process: VirtualProcess, _ clock: VirtualClock, _ ledger: SharedLedger) {
         self.process = process
@@ -15,7 +15,8 @@ struct LibraryProgram: Sendable {
         self.ledger = ledger
     }
 
-    private var client: ConcordClient { process.client }
+    var client: ConcordClient { process.client }
+    private var now: UInt64 { clock.now.offset.wholeMicroseconds }
 
     func start() {
         for _ in 0..<2 {
@@ -26,7 +27,7 @@ struct LibraryProgram: Sendable {
         process.start { try await follow($0.messages(of: "news", from: .oldest)) { $0.receive($1, in: process.name) } }
     }
 
-    private func below(_ bound: UInt64) -> UInt64 { ledger.update { $0.random.below(bound) } }
+    func below(_ bound: UInt64) -> UInt64 { ledger.update { $0.random.below(bound) } }
 
     /// A stream may fail to start, but one that has started outlasts every outage.
     private func follow<Element>(
@@ -65,22 +66,23 @@ struct LibraryProgram: Sendable {
 
     private func step() async throws {
         let (ttl, wait) = (Duration.seconds(1 + below(2)), Duration.seconds(10))
+        if ledger.update({ $0.shelf != nil && $0.random.chance(percent: 35) }) { return try await useShelf() }
         switch below(12) {
         case 0, 1:
             try await client.withLock("/lock", ttl: ttl, wait: wait) {
-                try await hold("/lock", $0.lease, percent: 100, token: $0.token)
+                try await hold(.lock("/lock", $0.token), $0.lease, ttl: ttl, percent: 100, token: $0.token)
             }
         case 2:
             try await client.withPermit("/permits", limit: 2, ttl: ttl, wait: wait) {
-                try await hold("/permits", $0, percent: 50)
+                try await hold(.node(below: "/permits"), $0, ttl: ttl, percent: 50)
             }
         case 3:
             try await client.withReadLock("/shared", ttl: ttl, wait: wait) {
-                try await hold("/shared", $0.lease, percent: 1)
+                try await hold(.node(below: "/shared"), $0.lease, ttl: ttl, percent: 1)
             }
         case 4:
             try await client.withWriteLock("/shared", ttl: ttl, wait: wait) {
-                try await hold("/shared", $0.lease, percent: 100, token: $0.token)
+                try await hold(.node(below: "/shared"), $0.lease, ttl: ttl, percent: 100, token: $0.token)
             }
         case 5:
             let message = ConcordValue("\(below(.max))")
@@ -89,7 +91,7 @@ struct LibraryProgram: Sendable {
         case 6:
             let queue = client.workQueue(at: "/queue")
             _ = try await queue.enqueue(ConcordValue(ledger.update { $0.newCounter() }))
-            _ = try await queue.withItem(ttl: ttl, wait: .milliseconds(500)) { try await complete($0) }
+            _ = try await queue.withItem(ttl: ttl, wait: .milliseconds(500)) { try await complete($0, ttl: ttl) }
         case 7, 8: try await runJob(byCalendar: below(2) == 0, retries: below(2) == 0, ttl: ttl)
         default: try await write()
         }
@@ -104,7 +106,7 @@ struct LibraryProgram: Sendable {
                 ledger.beginRun(name, retries: retries)
                 if byCalendar { ledger.reached.insert(.libraryOccurrenceRan) }
             }
-            try await hold(path, run.lock.lease, percent: 100, token: run.lock.token)
+            try await hold(.lock(path, run.lock.token), run.lock.lease, ttl: ttl, percent: 100, token: run.lock.token)
             guard below(3) > 0 else { throw JobFailure() }
             return name
         }
@@ -141,16 +143,38 @@ struct LibraryProgram: Sendable {
         }
     }
 
-    private func hold(_ path: String, _ lease: ConcordLease, percent: Int, token: FencingToken? = nil) async throws {
-        let holder = ledger.update { $0.enter(path, lease, percent: percent, token: token) }
+    private func hold(
+        _ right: HolderLedger.Right, _ lease: ConcordLease, ttl: Duration, percent: Int, token: FencingToken? = nil
+    ) async throws {
+        let holder = ledger.update { $0.enter(right.path, lease, percent: percent, token: token) }
         defer { ledger.update { $0.leave(holder) } }
-        try await clock.sleep(for: .milliseconds(below(400)))
-        try await write()
+        try await rely(on: right, lease, ttl: ttl) { try await write() }
     }
 
-    private func complete(_ item: WorkItem) async throws {
+    /// Works for a while without the library, and then runs `last`. The ledger learns all that the lease claims.
+    private func rely(
+        on right: HolderLedger.Right, _ lease: ConcordLease, ttl: Duration, last: () async throws -> Void = {}
+    ) async throws {
+        let tenure = ledger.update { $0.validity.begin(right, under: lease.id, ttl: ttl, in: process.name, at: now) }
+        defer { ledger.update { $0.validity.end(tenure, at: now) } }
+        func ask() { ledger.update { $0.validity.claim(lease.remaining, for: tenure, at: now) } }
+        try await withTaskCancellationHandler {
+            ask()
+            // Asking makes the library look at its clock, so a body that outlasts its TTL asks only in between.
+            let isLong = ledger.update { $0.busyPercent == 100 && !$0.mustSucceed && $0.random.chance(percent: 15) }
+            for _ in 0..<2 {
+                try await clock.sleep(for: .milliseconds(below(isLong ? 1500 : 200)))
+                ask()
+            }
+            try await last()
+        } onCancel: {
+            ledger.update { $0.validity.cancel(tenure) }
+        }
+    }
+
+    private func complete(_ item: WorkItem, ttl: Duration) async throws {
         if item.attempt > 1 { ledger.update { _ = $0.reached.insert(.libraryItemRetaken) } }
-        try await clock.sleep(for: .milliseconds(below(400)))
+        try await rely(on: .node(below: "/queue/claims"), item.lease, ttl: ttl)
         try await item.complete(with: [.increment("\(item.value)")])
         ledger.update { $0.settle("\(item.value)", at: 1) }
     }

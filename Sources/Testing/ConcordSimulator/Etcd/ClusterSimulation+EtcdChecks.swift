@@ -23,6 +23,8 @@ extension ClusterSimulation {
             )
         }
         checkAppliedOnce(predictions)
+        let conditional = predictions.filter { $0.operation.isConditionOnClaim && $0.after > $0.before }
+        checkChangesOfClaims(at: Set(conditional.map(\.after)), model)
         for watch in etcd.watches where problems.isEmpty && watch.start > 0 {
             let expected = model.events.filter { event in
                 event.current.modified >= watch.start && event.current.modified <= watch.covered
@@ -120,18 +122,7 @@ extension ClusterSimulation {
             guard case .keepAlive = call.request else { return check(call, lease: id, lives: seconds >= 0) }
             return [0, 2].contains(seconds)
                 ? check(call, lease: id, lives: seconds > 0) : "the TTL is not the granted one"
-        case .lock(let lease):
-            guard let response = call.response else {
-                return call.code == 5 || call.code == 2 ? nil : "the error is unexpected"
-            }
-            let claims = model.keys(at: response.revision).values.filter {
-                $0.key.starts(with: EtcdClient.Request.lockName)
-            }
-            let holder = claims.min { $0.created < $1.created }
-            if holder?.created ?? 0 < response.revision - 1 { coverage.reached(.etcdLockPassedOn) }
-            let holds = holder?.key == response.bytes(2, "key") && holder?.lease == lease
-            return holds && response.revision > call.revisionMin ? nil : "the lock is held by \(holder as Any)"
-        case .unlock: return call.code == 0 ? nil : "the error is unexpected"
+        case .lock, .unlock, .campaign, .proclaim, .resign, .leader: return check(claiming: call, model)
         }
         return nil
     }
@@ -201,6 +192,10 @@ extension EtcdClient.Call {
 }
 
 extension EtcdOperation {
+    fileprivate var isConditionOnClaim: Bool {
+        if case .transaction(let transaction) = self { isOfLock && !transaction.comparisons.isEmpty } else { false }
+    }
+
     fileprivate var isOfLock: Bool {
         guard case .transaction(let transaction) = self else { return false }
         return switch transaction.success.first {

@@ -8,6 +8,11 @@ extension EtcdClient {
         case timeToLive(Int64)
         case lock(lease: Int64)
         case unlock([UInt8])
+        /// The election has the lock's name, so the two share their claims.
+        case campaign(lease: Int64, value: [UInt8])
+        case proclaim(EtcdLeaderKey, value: [UInt8])
+        case resign(EtcdLeaderKey)
+        case leader
     }
 
     /// One call, and what the client knew when it made it.
@@ -17,10 +22,25 @@ extension EtcdClient {
         let invokedAt: UInt64
         let revisionMin: UInt64
         let compactedMin: Int64
+        /// Whether a Range is sent as RangeStream.
+        let isStreamed: Bool
         var response: WireMessage?
+        var partsCount = 0
         var code = 14
         var message = ""
         var returnedAt = UInt64.max
+        /// The highest revision that a client had seen by then.
+        var revisionAtEnd: UInt64 = 0
+
+        /// The parts of a stream add up to the response of a Range.
+        mutating func take(_ message: WireMessage) {
+            guard isStreamed else { return response = message }
+            let part = message.messages(1, "range_response").first ?? WireMessage()
+            response = WireMessage().with(1, "header", part.messages(1, "header"))
+                .with(2, "kvs", (response?.messages(2, "kvs") ?? []) + part.messages(2, "kvs"))
+                .adding(3, "more", .number(part.number(3, "more"))).adding(4, "count", .number(part.number(4, "count")))
+            partsCount += 1
+        }
     }
 
     /// A watch through all its resumptions, until it is compacted.
@@ -106,6 +126,9 @@ extension EtcdClient.Request {
         func named(_ service: String, _ method: String, _ route: String) -> (String, String) {
             ("etcdserverpb.\(service)/\(method)", route)
         }
+        func election(_ method: String) -> (String, String) {
+            ("v3electionpb.Election/\(method)", "election/" + method.lowercased())
+        }
         let empty = WireMessage()
         switch self {
         case .operation(.transaction(let transaction), let isSerializable):
@@ -126,6 +149,13 @@ extension EtcdClient.Request {
         case .lock(let lease):
             return (("v3lockpb.Lock/Lock", "lock/lock"), empty.with(1, "name", Self.lockName).with(2, "lease", lease))
         case .unlock(let key): return (("v3lockpb.Lock/Unlock", "lock/unlock"), empty.with(1, "key", key))
+        case .campaign(let lease, let value):
+            let message = empty.with(1, "name", Self.lockName).with(2, "lease", lease).with(3, "value", value)
+            return (election("Campaign"), message)
+        case .proclaim(let leader, let value):
+            return (election("Proclaim"), empty.with(1, "leader", [leader.message]).with(2, "value", value))
+        case .resign(let leader): return (election("Resign"), empty.with(1, "leader", [leader.message]))
+        case .leader: return (election("Leader"), empty.with(1, "name", Self.lockName))
         }
     }
 }

@@ -14,6 +14,9 @@ struct EtcdWorkload {
     var watches: [EtcdClient.Watch] = []
     /// The highest Compact that has been acknowledged.
     var compacted: Int64 = -1
+    /// All that have won the election, oldest first.
+    var leaders: [EtcdLeaderKey] = []
+    var claimsCount = 0
 }
 
 extension ClusterSimulation {
@@ -28,6 +31,8 @@ extension ClusterSimulation {
         }
         etcd.budgets = budgets
         for number in 0...plan.clients { start(EtcdClient(self, speaksJSON: number > 0 && chance(25))) }
+        guard plan.seed % 5 == 3 else { return }
+        for _ in 0..<5 { start(EtcdClient(self, speaksJSON: chance(25), isContender: true)) }
     }
 }
 
@@ -35,6 +40,8 @@ extension ClusterSimulation {
 final class EtcdClient: WireClient {
     private unowned let simulation: ClusterSimulation
     private let speaksJSON: Bool
+    /// Whether it only takes part in the lock and the election.
+    private let isContender: Bool
     private var requestsLeft = 50
     private var connection: WireConnection?
     private var call: Call?
@@ -42,12 +49,14 @@ final class EtcdClient: WireClient {
     private(set) var watches: [Watch] = []
     private var watchStream: Int32?
     private var heldLock: [UInt8]?
+    private var leadership: EtcdLeaderKey?
     /// The revision of the client's last read, which its watches must reach.
     private var finalRevision: UInt64?
 
-    init(_ simulation: ClusterSimulation, speaksJSON: Bool) {
+    init(_ simulation: ClusterSimulation, speaksJSON: Bool, isContender: Bool = false) {
         self.simulation = simulation
         self.speaksJSON = speaksJSON
+        self.isContender = isContender
     }
 
     private var requests: EtcdRequests {
@@ -88,14 +97,16 @@ final class EtcdClient: WireClient {
 
     func act(on link: WireLink) {
         guard let connection else { return }
-        if watchStream == nil, !speaksJSON { openWatches(on: connection) }
+        if watchStream == nil, !speaksJSON, !isContender { openWatches(on: connection) }
         if call == nil, let request = drawRequest() {
             let (method, message) = request.wire
-            link.conversation.trace?("asks \(request)")
-            call = connection.call(method, [message]).map {
+            let isStreamed = request.resultKind == 1 && (link.isNarrow || simulation.plan.seed % 5 == 1)
+            link.conversation.trace?("asks \(request)" + (isStreamed ? " as a stream" : ""))
+            let streamed = ("etcdserverpb.KV/RangeStream", "kv/rangestream")
+            call = connection.call(isStreamed ? streamed : method, [message]).map {
                 Call(
                     request: request, stream: $0, invokedAt: simulation.now, revisionMin: requests.revision,
-                    compactedMin: simulation.etcd.compacted)
+                    compactedMin: simulation.etcd.compacted, isStreamed: isStreamed)
             }
         }
         link.send(&connection.inFlight)
@@ -109,12 +120,25 @@ final class EtcdClient: WireClient {
         guard requestsLeft > 0 else { return nil }
         requestsLeft -= 1
         if simulation.chance(40), let key = heldLock.take() { return .unlock(key) }
+        guard !isContender else { return simulation.drawContention(holding: &leadership) }
         return switch requests.random.below(100) {
         case ..<10: .keepAlive(requests.leaseID())
         case ..<13: .timeToLive(requests.leaseID())
         case ..<18: .lock(lease: requests.leaseID())
-        default: .operation(requests.operation(), isSerializable: simulation.chance(20))
+        default: .operation(enlarged(requests.operation()), isSerializable: simulation.chance(20))
         }
+    }
+
+    /// With narrow sockets, values are longer, and some answers span several frames of HTTP/2.
+    private func enlarged(_ operation: EtcdOperation) -> EtcdOperation {
+        guard simulation.wire.narrow != nil, case .transaction(let transaction) = operation else { return operation }
+        if var put = transaction.plainPut, !put.keepsValue {
+            put.value += repeatElement(UInt8(ascii: "."), count: 300)
+            return .transaction(EtcdTransaction(then: [.put(put)]))
+        }
+        guard simulation.chance(5) else { return operation }
+        let everything = EtcdTransaction.Step.read(EtcdRead(EtcdRange([0], end: [0])))
+        return .transaction(EtcdTransaction(then: Array(repeating: everything, count: 50)))
     }
 
     private func openWatches(on connection: WireConnection) {
@@ -149,7 +173,7 @@ final class EtcdClient: WireClient {
                     simulation.problem("a watch stream ends with code \(code), after which clients give up: \(message)")
                 }
                 watchStream = nil
-            case .message(let response): call?.response = response
+            case .message(let response): call?.take(response)
             case .end(let code, let message): finishCall(code: code, message)
             }
         }
@@ -160,10 +184,16 @@ final class EtcdClient: WireClient {
     private func finishCall(code: Int, _ message: String) {
         guard var call = call.take() else { return }
         (call.code, call.message, call.returnedAt) = (code, message, simulation.now)
+        call.revisionAtEnd = requests.revision
+        if code == 0, call.partsCount > 1 { simulation.coverage.reached(.etcdRangeStreamed) }
         simulation.etcd.calls.append(call)
         guard code == 0, let response = call.response else { return }
         requests.revision = max(requests.revision, response.revision)
         if case .lock = call.request { heldLock = response.bytes(2, "key") }
+        if case .campaign = call.request, let leader = response.messages(2, "leader").first.map(EtcdLeaderKey.init) {
+            leadership = leader
+            simulation.etcd.leaders.append(leader)
+        }
         if case .operation(.compact(let revision), _) = call.request {
             simulation.etcd.compacted = max(simulation.etcd.compacted, revision)
         }

@@ -85,6 +85,7 @@ extension HistoryChecker {
         // These are answered by the leader, or from its state and the member's together.
         let namesState = response.status != 401 && response.status != 403 && request.showsItsRevision
         var model = versions[index]
+        if !model.schedules.isEmpty { model.responseDate = ModelCalendar.time(ofHeader: response.headers["date"]) }
         guard
             !namesState || model.revision == response.revision && "\(model.epoch)" == response.headers["concord-epoch"]
         else { return false }

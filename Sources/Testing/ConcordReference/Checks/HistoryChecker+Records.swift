@@ -168,6 +168,7 @@ extension APIRequest {
         case "DELETE /v1/kv/{path}": return flag("recursive") ? ["recursive"] : []
         case "PUT /v1/kv/{path}", "POST /v1/leases", "POST /v1/topics/{name}": return []
         case "POST /v1/import":
+            if let revision = body["min_revision"]?.number { return ["raise the revision to \(revision)"] }
             let verb = body["overwrite"]?.isTrue == true ? "overwrite" : "import"
             return body["nodes"]?.elements.map { "\(verb) \($0["path"]?.string ?? "")" }
         case "POST /v1/undo":

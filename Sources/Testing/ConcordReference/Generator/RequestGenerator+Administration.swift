@@ -132,13 +132,14 @@ extension RequestGenerator {
         } else if profile == .besideGuests || conditions.hasOldMembers {
             settings = settings.filter { $0.key.hasPrefix("lease") || $0.key.hasPrefix("history") }
         }
+        // The model checks the bytes of a quota after the size of the state, and ZooKeeper's two errors differ.
+        if hasTightQuotas { settings["state_nodes_max"] = nil }
         if !isFirst, settings.count > 1, chance(50) { settings["lease_ttl_min_ms"] = nil }
         var request = APIRequest("PUT", "/v1/cluster/settings")
         request.document = ["settings": JSON.object(settings)]
         return request
     }
 
-    /// Only the limits of keys are within a run's reach.
     func capacityRequest() -> APIRequest {
         let prefix = pick(["/a/", "/a/", "/a", "/a/b/", "/b/"])
         var request = APIRequest("GET", pick(["/v1/usage", "/v1/usage", "/v1/quotas"]))
@@ -150,6 +151,11 @@ extension RequestGenerator {
                 "keys": keys, "bytes": keys == nil ? 1 << 30 : maybe(30, 1 << 30),
                 "written_bytes_per_minute": maybe(30, 1 << 40),
             ]
+            if hasTightQuotas {
+                let bytes = maybe(70, pick([150, 250, 400, 700, 2500]))
+                let written = maybe(bytes == nil ? 100 : 30, pick([400, 1500, 4000]))
+                request.document = ["keys": maybe(20, keys), "bytes": bytes, "written_bytes_per_minute": written]
+            }
             request.add("prefix", prefix)
         case 3:
             request = APIRequest("DELETE", "/v1/quotas")

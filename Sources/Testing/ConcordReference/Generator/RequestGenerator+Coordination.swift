@@ -67,7 +67,7 @@ extension RequestGenerator {
         switch below(20) {
         case 0..<9:
             request.method = "POST"
-            guard conditions.hasOldMembers || chance(55) else {
+            guard conditions.hasOldMembers || hasSteadyJobs || chance(55) else {
                 request.document = occurrenceRequest()
                 break
             }
@@ -78,6 +78,7 @@ extension RequestGenerator {
                 "time_ms": maybe(30, pick([1_700_000_000_000, 1_700_000_000_000, 1_700_000_070_000, 0])),
                 "for": conditions.hasOldMembers ? nil : maybe(20, "2023-11-14T22:13:\(20 + below(8))Z"),
             ]
+            if hasSteadyJobs { request.document = request.body.without("offset") + ["period": "1s"] }
         case 9..<15:
             let grant = recent(known.tokens)
             request = APIRequest(

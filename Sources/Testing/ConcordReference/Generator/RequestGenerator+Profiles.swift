@@ -64,9 +64,11 @@ extension RequestGenerator {
                 family(9) { $0.serviceRequest() }, family(7) { $0.topicRequest() },
                 family(usesTokens ? 5 : 1) { $0.accessRequest() }, family(2) { $0.clusterRequest() },
                 family(2) { $0.invalidRequest() }, ([7, 8].contains(seed % 10) ? 25 : 0, { $0.scheduleRequest() }),
-                (seed % 20 == 9 ? 8 : 0, { $0.capacityRequest() }),
+                (seed % 20 == 9 || hasTightQuotas ? 8 : 0, { $0.capacityRequest() }),
                 (seed % 10 == 4 && !conditions.hasOldMembers ? 25 : 0, { $0.undoRequest() }),
                 (seed % 10 == 6 && !conditions.hasOldMembers ? 30 : 0, { $0.agentRequest() }),
+                (seed % 20 == 11 ? 3 : 0, { $0.revisionRaise() }),
+                (seed % 10 == 2 ? 2 : 0, { $0.transactionThatReadsTooMuch() }),
             ]
         case .tenants, .besideGuests:
             return [
@@ -75,6 +77,8 @@ extension RequestGenerator {
                 family(3) { $0.watch() }, family(4, needed) { $0.leaseRequest() }, family(3) { $0.lockRequest() },
                 family(1) { $0.guardRequest() }, family(14) { $0.topicRequest() },
                 family(usesTokens ? 8 : 0, needed) { $0.accessRequest() },
+                (seed % 10 == 2 ? 2 : 0, { $0.transactionThatReadsTooMuch() }),
+                (seed % 20 == 11 ? 3 : 0, { $0.revisionRaise() }),
             ]
         case .holders:
             return [

@@ -94,6 +94,17 @@ extension RequestGenerator {
         return request
     }
 
+    /// Its writes succeed, and the last of its reads is one node over the limit, unless others have added nodes.
+    func transactionThatReadsTooMuch() -> APIRequest {
+        let parent = pick(["/a/b", "/b", "/r"])
+        let puts = (0..<50).map { ["op": "put", "path": parent.child("\($0)"), "value": "", "parents": true] as JSON }
+        let list: JSON = ["op": "list", "path": parent]
+        let reads = [JSON](repeating: list, count: ClusterModel.readNodesMax / 50) + [["op": "get", "path": parent]]
+        var request = APIRequest("POST", "/v1/txn")
+        request.document = ["then": chance(50) ? puts + reads : reads + puts]
+        return request
+    }
+
     private func comparison() -> JSON {
         let (path, relation) = (path(), maybe(60, pick(["=", "!=", "<", ">"])))
         guard chance(80) else {
@@ -164,6 +175,13 @@ extension RequestGenerator {
         }
         request.document = ["nodes": nodes, "overwrite": maybe(80, chance(90))]
         addFencingTokens(15, to: &request)
+        return request
+    }
+
+    /// Skips revisions, as an import from ZooKeeper does so that no zxid goes back.
+    func revisionRaise() -> APIRequest {
+        var request = APIRequest("POST", "/v1/import")
+        request.document = ["nodes": [JSON](), "min_revision": max(0, known.revision + pick([-5, 1, 2, 5, 30]))]
         return request
     }
 

@@ -40,6 +40,10 @@ package final class RequestGenerator {
     package private(set) var guestToken: String?
     /// Whether imports make the tree and the history outgrow a page of the product's tables.
     let isWide: Bool
+    /// Whether quotas in bytes are within the run's reach.
+    let hasTightQuotas: Bool
+    /// Whether all jobs keep one period, so that the model can count those that they miss.
+    let hasSteadyJobs: Bool
     /// How often a request is written in an unusual way.
     private let unusualPercent: Int
     private var families: [Family] = []
@@ -54,6 +58,8 @@ package final class RequestGenerator {
         usesACLs = random.chance(percent: 30)
         unusualPercent = random.chance(percent: 25) && profile == .wholeAPI ? 40 : 4
         isWide = random.chance(percent: 8)
+        hasTightQuotas = profile == .wholeAPI && [14, 19].contains(seed % 20)
+        hasSteadyJobs = seed % 20 == 18
         self.profile = profile
         self.conditions = conditions
         families = drawFamilies(seed: seed)

@@ -13,6 +13,12 @@ struct ModelCalendar {
         return midnight + zip(numbers, [3_600_000, 60_000, 1000]).reduce(0) { $0 + $1.0 * $1.1 }
     }
 
+    /// Reads the header `Date`, such as `Tue, 14 Nov 2023 22:13:20 GMT`.
+    static func time(ofHeader text: String?) -> Int? {
+        guard let words = text?.split(separator: " "), words.count == 6, let day = Int(words[1]) else { return nil }
+        return time(.string("2023-11-14T\(words[4])")).map { $0 + (day - 14) * 86_400_000 }
+    }
+
     static func name(_ time: Int) -> String {
         func digits(_ number: Int) -> String { (number < 10 ? "0" : "") + "\(number)" }
         // The clocks jump by hours, and so stay within the month.

@@ -1,4 +1,4 @@
-// Usage and quotas of the tree. The model counts keys. How many bytes a node takes is up to the product.
+// Usage and quotas of the tree.
 
 extension ClusterModel {
     mutating func serveCapacity(_ request: APIRequest) throws(ModelReply) -> ModelReply {
@@ -9,14 +9,18 @@ extension ClusterModel {
             return ModelReply(200, usage(of: prefix, limit: request.number("limit") ?? 100))
         case ("PUT /v1/quotas", let prefix?):
             quotas[prefix] = request.body
+            debts[prefix] = request.body["written_bytes_per_minute"]?.number.map(WriteDebt.init)
             return ModelReply(200, ["prefix": prefix, "limits": request.body])
         case ("DELETE /v1/quotas", let prefix?):
             guard quotas.removeValue(forKey: prefix) != nil else { throw .problem("not_found") }
+            debts[prefix] = nil
             return ModelReply(200, ["prefix": prefix, "limits": JSON.object([:])])
         default:
             let listed = quotas.sorted { $0.key < $1.key }.map { prefix, limits -> JSON in
-                let pace = limits["written_bytes_per_minute"].map { _ in JSON.any }
-                let used: JSON = ["keys": keysCount(in: prefix), "bytes": JSON.any, "written_bytes_per_minute": pace]
+                let used: JSON = [
+                    "keys": keysCount(in: prefix), "bytes": bytesCount(in: prefix),
+                    "written_bytes_per_minute": debts[prefix]?.bytes(at: clock),
+                ]
                 return ["prefix": prefix, "limits": limits, "used": used]
             }
             return ModelReply(200, ["quotas": listed])
@@ -32,7 +36,7 @@ extension ClusterModel {
             }
     }
 
-    /// Runs a write without limits on the number of nodes, and keeps it if it has taken no count beyond its limit.
+    /// Runs a write without the limits of the state and the quotas, and keeps it if it has taken no count beyond its limit.
     mutating func keepingIfNetEffectFits<Reply>(_ write: (inout ClusterModel) -> Reply?) -> Reply? {
         var changed = self
         changed.defersLimits = true
@@ -40,8 +44,9 @@ extension ClusterModel {
             changed.nodesCount <= max(nodesCount, setting("state_nodes_max")),
             quotas.allSatisfy({ changed.keysCount(in: $0) <= max(keysCount(in: $0), $1["keys"]?.number ?? .max) })
         else { return nil }
+        changed.defersLimits = false
+        guard changed.keepsBudgets(since: self) else { return nil }
         self = changed
-        defersLimits = false
         return reply
     }
 
@@ -53,7 +58,7 @@ extension ClusterModel {
         let count = keysCount(in: prefix)
         let rows: JSON =
             limit == 1 && count > 0 ? .array([.including(["name": .any, "keys": .within(0...count)])]) : .any
-        return ClusterModel.usage(keys: count) + ["name": prefix, "rows": rows]
+        return ClusterModel.usage(keys: count) + ["name": prefix, "bytes": bytesCount(in: prefix), "rows": rows]
     }
 
     private static func usage(keys: Int) -> JSON {
@@ -62,5 +67,5 @@ extension ClusterModel {
 }
 
 extension String {
-    fileprivate var asPrefix: String { hasSuffix("/") ? self : self + "/" }
+    var asPrefix: String { hasSuffix("/") ? self : self + "/" }
 }

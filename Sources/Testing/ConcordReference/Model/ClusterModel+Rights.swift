@@ -63,6 +63,7 @@ extension ClusterModel {
         case "kv": return isRead ? may("kv", "read", path) : allows(caller, NodeWrite(request))
         case "txn": return allows(caller, transaction: request)
         case "undo": return allows(caller, undo: request)
+        case "import" where request.body["min_revision"] != nil: return may("cluster", "admin")
         case "import":
             let paths = request.body["nodes"]?.elements.map { $0["path"]?.string } ?? []
             return (paths.isEmpty ? ["/"] : paths).allSatisfy { may("kv", "admin", $0) }

@@ -1,4 +1,5 @@
-// Jobs that start once per period. The model knows only periods of a fixed length, and does not count missed ones.
+// Jobs that start once per period.
+// The model knows only periods of a fixed length, and counts missed ones only for a job that has never changed its line.
 
 struct ScheduledJob {
     struct Run {
@@ -53,6 +54,9 @@ struct ScheduledJob {
     var inherited: Range<Int>?
     /// The occurrence of the latest run, unless the job has had periods since.
     var reachedName: String?
+    /// The beginnings of the first period with a run, and of all that have had a success.
+    var firstPeriod: Int?
+    var successes: Set<Int> = []
 
     var reached: Int { runs.map(\.time).max() ?? -1 }
     var latestRun: Run? { runs.first { !$0.isMakeUp } }
@@ -85,6 +89,14 @@ struct ScheduledJob {
             runs[$0].hasSucceeded && !runs[$0].isMakeUp && times[$0...].contains { $0 >= start }
         }
         return reached < start || retries && !hasSuccess && reached < start + line.length
+    }
+
+    /// Counts the periods that are over and had no success. That of a run which goes on does not count yet.
+    func missedCount(at time: Int, isRunning: Bool) -> Int {
+        let (latest, end) = (line.beginning(at: reached), line.beginning(at: max(time, reached)))
+        let over = (firstPeriod ?? end)..<end
+        let isSpared = isRunning && over.contains(latest) && !successes.contains(latest)
+        return over.count / line.length - successes.count(where: over.contains) - (isSpared ? 1 : 0)
     }
 
     mutating func makeRoom(foldsAttempts: Bool) {
@@ -239,6 +251,7 @@ extension ClusterModel {
             job.reachedName = run.occurrence
         }
         job.runs.insert(run, at: 0)
+        job.firstPeriod = job.firstPeriod ?? periodStart
         schedules[path] = job
         commit()
         return run.token
@@ -254,10 +267,20 @@ extension ClusterModel {
             run.ending == nil || run.ending?["result"]?.string == result
         else { throw .problem("not_found") }
         guard run.ending == nil else { return }
+        if result == "succeeded" { schedules[path]?.successes.insert(run.periodStart) }
         schedules[path]?.runs[0].ending = [
             "result": result, "duration_ms": clock - run.startClock, "exit_code": request.body["exit_code"],
         ]
         commit()
+    }
+
+    private func missed(by path: String) -> JSON {
+        guard let job = schedules[path], let date = responseDate, job.line.cron == nil, job.previous == nil,
+            featureLevel >= 6
+        else { return .any }
+        let isRunning = currentRun(path).map { !$0.isMakeUp } ?? false
+        return .within(
+            job.missedCount(at: date, isRunning: isRunning)...job.missedCount(at: date + 999, isRunning: isRunning))
     }
 
     private func document(ofSchedule path: String, runsMax: Int) -> JSON {
@@ -268,7 +291,8 @@ extension ClusterModel {
             return start + ["process": run.process, "occurrence": run.occurrence] + (run.ending ?? open)
         }
         var document: JSON = [
-            "path": path, "period": job?.line.period, "offset": job?.line.offset, "missed": JSON.any, "runs": runs,
+            "path": path, "period": job?.line.period, "offset": job?.line.offset, "missed": missed(by: path),
+            "runs": runs,
         ]
         if let time = job?.conflictAt {
             // Whether a rollout is over depends on the clock of the member that answers.

@@ -1,6 +1,9 @@
 // Transactions: comparisons see the state before, a write sees the writes before it, and reads see the state after.
 
 extension ClusterModel {
+    /// The nodes that the reads of one transaction may return together.
+    static let readNodesMax = 5000
+
     mutating func transactByNetEffect(_ request: APIRequest) throws(ModelReply) -> ModelReply {
         if let reply = keepingIfNetEffectFits({ try? $0.transact(request) }) { return reply }
         return try transact(request)
@@ -23,6 +26,7 @@ extension ClusterModel {
             keepNetEffect(since: original)
             commit()
         }
+        try checkSize(ofReadsIn: steps)
         let whole = zip(steps, results).map { ["op": $0["op"], "path": $0["path"]] + ($1 ?? read($0)) }
         // A read that found nothing needs no history.
         let bare = whole.map { $0["node"] == .null || $0["nodes"] == .null ? $0 : $0.without("node", "nodes", "next") }
@@ -63,6 +67,19 @@ extension ClusterModel {
         case .put, .sequential: ["path": result.path, "created": result.isCreated]
         case .increment: ["created": result.isCreated, "value": "\(result.number)"]
         case .delete: ["deleted_count": result.number]
+        }
+    }
+
+    /// No run has values enough to reach the limit in bytes.
+    private func checkSize(ofReadsIn steps: [JSON]) throws(ModelReply) {
+        var (total, previous) = (0, (step: JSON.null, count: 0))
+        for (index, step) in steps.enumerated() where ["get", "list"].contains(step["op"]?.string) {
+            if step != previous.step {
+                let result = read(step)
+                previous = (step, result["nodes"]?.elements.count ?? (result["node"] == .null ? 0 : 1))
+            }
+            total += previous.count
+            guard total <= ClusterModel.readNodesMax else { throw .problem("limit_exceeded", ["index": index]) }
         }
     }
 

@@ -123,6 +123,14 @@ extension ClusterModel {
     mutating func perform(_ write: NodeWrite, showing original: [String: ModelNode]? = nil) throws(ModelReply)
         -> ModelWriteResult
     {
+        try withinBudgets(else: ModelReply.problem("no_space")) { model throws(ModelReply) in
+            try model.change(write, showing: original)
+        }
+    }
+
+    private mutating func change(_ write: NodeWrite, showing original: [String: ModelNode]?) throws(ModelReply)
+        -> ModelWriteResult
+    {
         let path = write.path
         func checkCondition() throws(ModelReply) {
             try check(write.condition, of: path, showing: (original ?? nodes)[path])
@@ -251,12 +259,21 @@ extension ClusterModel {
 
     // MARK: Imports
 
-    mutating func importNodes(_ request: APIRequest) throws(ModelReply) -> ModelReply {
+    mutating func importByNetEffect(_ request: APIRequest) throws(ModelReply) -> ModelReply {
+        if !quotas.isEmpty, let reply = keepingIfNetEffectFits({ try? $0.importNodes(request) }) { return reply }
+        return try importNodes(request)
+    }
+
+    private mutating func importNodes(_ request: APIRequest) throws(ModelReply) -> ModelReply {
+        // The revisions that are skipped show the tree as it was, and have no events.
+        while revision < request.body["min_revision"]?.number ?? 0 { commit() }
         let all = request.body["nodes"]?.elements ?? []
         for (index, node) in all.enumerated() {
             do throws(ModelReply) {
                 guard index < setting("nodes_changed_max") else { throw .problem("limit_exceeded") }
-                try importNode(node, of: request)
+                try withinBudgets(else: ModelReply.problem("no_space")) { model throws(ModelReply) in
+                    try model.importNode(node, of: request)
+                }
             } catch {
                 throw error.adding(["index": index])
             }

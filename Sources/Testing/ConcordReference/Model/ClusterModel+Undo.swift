@@ -33,7 +33,9 @@ extension ClusterModel {
                 guard index < setting("nodes_changed_max") else { throw .problem("limit_exceeded") }
                 let last = nodes[path] == nil ? deletedSequences(of: path, after: floor - 1).last : nil
                 counters[path] = max(step["next_sequence"]?.number ?? 0, last ?? 0)
-                try undo(step, at: path)
+                try withinBudgets(else: ModelReply.problem("no_space")) { model throws(ModelReply) in
+                    try model.undo(step, at: path)
+                }
             } catch {
                 throw error.adding(["index": index, "path": path])
             }
@@ -118,7 +120,7 @@ extension ClusterModel {
         let others = related.sorted { $0.key < $1.key }.map { prefix, limits -> JSON in
             [
                 "prefix": prefix, "keys": limits["keys"]?.number.map { $0 - keysCount(in: prefix) },
-                "bytes": limits["bytes"].map { _ in JSON.any },
+                "bytes": limits["bytes"]?.number.map { $0 - bytesCount(in: prefix) },
             ]
         }
         return ModelReply(200, ["left": [own] + others, "steps_max": min(1000, setting("nodes_changed_max"))])

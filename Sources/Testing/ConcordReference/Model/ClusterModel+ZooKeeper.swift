@@ -76,7 +76,9 @@ extension ClusterModel {
         var (changed, body) = (self, [UInt8]())
         for (position, step) in steps.enumerated() {
             do {
-                let path = try changed.run(step, as: caller)
+                let path = try changed.withinBudgets(else: ZooKeeperFailure.overQuota) {
+                    model throws(ZooKeeperFailure) in try model.run(step, as: caller)
+                }
                 if isMulti {
                     body += JuteCoding.header(step.isCreation && step.code != .create ? 15 : step.code.rawValue)
                 }

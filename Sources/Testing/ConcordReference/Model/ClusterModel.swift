@@ -24,11 +24,15 @@ struct ClusterModel {
     var access = Access()
     /// The limits of each prefix, as they were sent.
     var quotas: [String: JSON] = [:]
+    /// For the prefixes that limit their writes.
+    var debts: [String: WriteDebt] = [:]
     /// Is set while a write runs whose net effect is judged afterwards.
     var defersLimits = false
 
     /// What the log says about the command that is being applied; `nil` for a request that is not in the log.
     var command: LoggedCommand?
+    /// The second that the answering member's wall clock shows, in milliseconds, if the response is known.
+    var responseDate: Int?
     /// What the next revision will contain.
     var draft = ModelRevision()
     /// The revisions since the archive last took them.
@@ -87,7 +91,7 @@ struct ClusterModel {
         return switch family {
         case "kv": request.method == "GET" || request.isHead ? try readTree(request) : try writeTree(request)
         case "txn": try transactByNetEffect(request)
-        case "import": try importNodes(request)
+        case "import": try importByNetEffect(request)
         case "undo": try serveUndo(request)
         case "leases": try serveLeases(request)
         case "locks": try serveLocks(request)

@@ -144,6 +144,7 @@ extension ClusterModel {
         node.revision = nextRevision
         node.version += 1
         nodes[path] = node
+        chargeWrite(of: node, at: path)
         touch(old?.lease)
         touch(lease)
         if old?.lifetime != lifetime || lifetime?.isContainer == false && !changesOnlyACL { restartCountdown(of: path) }

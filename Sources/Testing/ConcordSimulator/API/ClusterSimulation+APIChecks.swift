@@ -111,8 +111,12 @@ extension CommittedCommand {
     fileprivate var situation: Sometimes? {
         if [.forbidden, .unauthenticated].contains(outcome.refusalCode) { return .deniedInApply }
         return switch (command.operation, outcome.verdict) {
+        case (_, .refused(let refusal)) where refusal.code == .overQuota && refusal.setting != .stateNodesMax:
+            refusal.setting == .stateBytesMax ? .bytesOverQuota : .writesOverQuota
+        case (.zooKeeper(.raiseRevision), .applied): .revisionRaised
         case (.lease(.expire), _) where !expired.isEmpty: expired.count > 1 ? .leasesExpiredTogether : .leaseExpired
         case (.transaction, _) where outcome.replayed: .transactionReplayed
+        case (.transaction, _) where outcome.refusalCode == .readsTooLarge: .transactionReadsRefused
         case (.transaction, .refused(let refusal)) where refusal.step ?? 0 > 0: .transactionRolledBack
         case (.topic(.expire), .applied): .messageExpired
         case (.access(.expire), .applied): .tokenExpired

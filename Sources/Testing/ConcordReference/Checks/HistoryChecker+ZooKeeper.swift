@@ -49,8 +49,30 @@ extension HistoryChecker {
             }
             watches.due = []
         }
-        watches.advance(through: archive.revisions.count - 1, in: archive, as: caller)
-        return check(pending + conversation.notifications, of: conversation, &watches)
+        return checkLast(pending + conversation.notifications, of: conversation, watches, as: caller)
+    }
+
+    /// Checks what has followed the last reply. The notifications of `setWatches` precede its reply, so the connection
+    /// may have broken between them.
+    private func checkLast(
+        _ notifications: [(packet: ZooKeeperPacket, moment: Moment)], of conversation: ZooKeeperConversation,
+        _ watches: ZooKeeperWatches, as caller: ZooKeeperCaller
+    ) -> String? {
+        func complaint(_ watches: ZooKeeperWatches) -> String? {
+            var watches = watches
+            watches.advance(through: archive.revisions.count - 1, in: archive, as: caller)
+            return check(notifications, of: conversation, &watches)
+        }
+        guard let found = complaint(watches) else { return nil }
+        guard let call = conversation.calls.first(where: { $0.reply == nil }), call.request.name.hasPrefix("setWatches"),
+            let last = notifications.last?.moment.index
+        else { return found }
+        let isExplained = versions[min(call.sent.index, last)...last].contains { model in
+            var trial = watches
+            trial.advance(through: max(model.revision, watches.revision), in: archive, as: caller)
+            return (try? trial.serve(call.request, from: model, as: caller)) != nil && complaint(trial) == nil
+        }
+        return isExplained ? nil : found
     }
 
     private func isRight(_ reply: ZooKeeperPacket, toLogin call: ZooKeeperExchange) -> Bool {

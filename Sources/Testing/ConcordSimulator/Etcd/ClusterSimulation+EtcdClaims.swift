@@ -23,21 +23,29 @@ struct EtcdLeaderKey {
 
 extension ClusterSimulation {
     /// Draws for a client that only contends. All contenders share the leases, so they replace each other's claims.
-    func drawContention(holding leader: inout EtcdLeaderKey?) -> EtcdClient.Request {
+    /// - Parameter vacated: the lease whose key this client has just deleted, and which it claims again at once.
+    func drawContention(holding leader: inout EtcdLeaderKey?, vacated: inout Int64?) -> EtcdClient.Request {
         let lease = etcd.requests.leaseID()
         // Each value is new, so the log shows which call has written it.
         etcd.claimsCount += 1
         let value = Array("c\(etcd.claimsCount)".utf8)
+        if let lease = vacated.take(), chance(70) { return .campaign(lease: lease, value: value) }
         if chance(50), let own = leader.take() { return .resign(own) }
         let anyLeader = etcd.leaders.isEmpty ? nil : wire.random.draw(from: etcd.leaders.suffix(4))
         switch (wire.random.below(100), anyLeader) {
         case (..<15, _): return .operation(.grant(id: lease, seconds: 2), isSerializable: false)
-        case (..<35, _): return .unlock(EtcdClient.Request.lockName + "/\(String(lease, radix: 16))".utf8)
+        case (..<35, _):
+            // The latest candidate is the most likely to be waiting.
+            let victim = chance(60) ? etcd.latestCandidate ?? lease : lease
+            vacated = victim
+            return .unlock(EtcdClient.Request.lockName + "/\(String(victim, radix: 16))".utf8)
         case (..<47, let shown?): return .proclaim(shown, value: value)
         case (..<53, let shown?): return .resign(shown)
         case (..<63, _): return .lock(lease: lease)
         case (..<68, _): return .leader
-        default: return .campaign(lease: lease, value: value)
+        default:
+            etcd.latestCandidate = lease
+            return .campaign(lease: lease, value: value)
         }
     }
 

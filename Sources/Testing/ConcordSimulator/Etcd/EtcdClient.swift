@@ -17,6 +17,8 @@ struct EtcdWorkload {
     /// All that have won the election, oldest first.
     var leaders: [EtcdLeaderKey] = []
     var claimsCount = 0
+    /// The lease of the latest campaign.
+    var latestCandidate: Int64?
 }
 
 extension ClusterSimulation {
@@ -50,6 +52,7 @@ final class EtcdClient: WireClient {
     private var watchStream: Int32?
     private var heldLock: [UInt8]?
     private var leadership: EtcdLeaderKey?
+    private var vacatedLease: Int64?
     /// The revision of the client's last read, which its watches must reach.
     private var finalRevision: UInt64?
 
@@ -120,7 +123,7 @@ final class EtcdClient: WireClient {
         guard requestsLeft > 0 else { return nil }
         requestsLeft -= 1
         if simulation.chance(40), let key = heldLock.take() { return .unlock(key) }
-        guard !isContender else { return simulation.drawContention(holding: &leadership) }
+        guard !isContender else { return simulation.drawContention(holding: &leadership, vacated: &vacatedLease) }
         return switch requests.random.below(100) {
         case ..<10: .keepAlive(requests.leaseID())
         case ..<13: .timeToLive(requests.leaseID())

@@ -34,6 +34,13 @@ import Testing
         }
     }
 
+    @Test func `a token without any right is told the one that a renewal needs`() {
+        let consul = ConsulHarness(level: 5)
+        let token = consul.issueToken("idle")
+        let reply = consul.fetch("PUT /v1/session/renew/81e0b8b8-cb5e-5b7f-0000-000000000026", token: token)
+        #expect(reply.status == 403 && reply.body.contains("leases:write"))
+    }
+
     @Test func `a reply with several spellings is not kept when access control begins`() {
         let consul = ConsulHarness(level: 5)
         for (name, port) in [("web", 7001), ("Web", 7002)] {

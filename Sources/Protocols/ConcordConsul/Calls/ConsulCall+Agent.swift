@@ -164,10 +164,11 @@ extension ConsulCall {
         withOwnState { [self] in respond(ConsulReply(render($0))) }
     }
 
-    func withOwnState(_ body: @escaping (StateMachine) throws(ConsulReply) -> Void) {
+    /// - Parameter right: `nil` if any right will do.
+    func withOwnState(needing right: Right? = nil, _ body: @escaping (StateMachine) throws(ConsulReply) -> Void) {
         if let datacenterRefusal { return respond(datacenterRefusal) }
         let answer = { [self] (state: StateMachine) throws(ConsulReply) in
-            try require(nil, in: state)
+            try require(right, in: state)
             try body(state)
         }
         frontEnd.barriers.appendReady(self) { [self] state in

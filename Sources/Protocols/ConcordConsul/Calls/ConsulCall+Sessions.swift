@@ -51,8 +51,9 @@ extension ConsulCall {
     func renewSession() throws(ConsulReply) {
         let id = try namedSession()
         let gone = ConsulReply(404, "Session id '\(name.text)' not found")
+        let right = Right(.leases, .write)
         let renew = { [self] (state: StateMachine) throws(ConsulReply) in
-            try require(Right(.leases, .write), in: state)
+            try require(right, in: state)
             guard let stored = state.consulSession(id) else { throw gone }
             submit(.keepAlive(KeepAlive(leases: [id.lease], renews: true))) { [self] result throws(ConsulReply) in
                 guard case .leases(let renewals) = result, case .renewed = renewals.first?.status else { throw gone }
@@ -60,7 +61,7 @@ extension ConsulCall {
             }
         }
         // The leader judges the renewal, so it need not wait until this member has the latest entries.
-        if gateway.member.isInOutage { afterBarrier(renew) } else { withOwnState(renew) }
+        if gateway.member.isInOutage { afterBarrier(renew) } else { withOwnState(needing: right, renew) }
     }
 
     func readSession() throws(ConsulReply) {

@@ -16,7 +16,21 @@ import Testing
 extension RareCase {
     fileprivate var seed: UInt64 {
         switch self {
-//SEEDS
+        case .readOnlyCluster: 0
+        case .voteSplitInBadWorld: 0
+        case .splitAfterHungFirstWrite: 0
+        case .rivalGoneAfterHang: 0
+        case .delayedMessageAtHealing: 0
+        case .doctorBeyondLimit: 0
+        case .etcdBelowItsLevel: 0
+        case .consulBelowItsLevel: 0
+        case .clientsAtStrandedMember: 0
+        case .reconnectWhileDisksAreFull: 0
+        case .diskFreedDuringPause: 0
+        case .catchUpFromSlowDisk: 0
+        case .leaderWithSlowClock: 0
+        case .equalWrites: 0
+        case .leaderOfOtherCluster: 0
         }
     }
 }

@@ -202,6 +202,9 @@ extension Fleet {
     private func partition() throws {
         let victims = machines.suffix(4 + Int(cluster.random.below(3)))
         for machine in victims { machine.isCutOff = true }
+        // Each lease that ends takes a revision, so a new leader may find some ended and give the others a new TTL.
+        handoverRevision = Revision(cluster.newest.status.revision.rawValue + 1 + cluster.random.below(6))
+        defer { handoverRevision = nil }
         try cluster.pass(ttl + cluster.random.below(2 * ttl))
         for machine in victims { machine.isCutOff = false }
         try cluster.pass(AgentLimits.callMilliseconds + returnPromise)

@@ -34,6 +34,8 @@ package final class Fleet {
     var orphans: [(lease: LeaseID, dueAt: UInt64)] = []
     /// The keys that a program has tried to increment once.
     var counters: [String] = []
+    /// The leader hands over, without any outage, as soon as the lists have this revision.
+    var handoverRevision: Revision?
     private var listed: (revision: Revision, entries: Set<FleetEntry>, sessions: Set<LeaseID>) = (.zero, [], [])
     private var serial: UInt64 = 0
     private let trace: ((String) -> Void)?
@@ -80,6 +82,9 @@ package final class Fleet {
         try cluster.administer(.setRole(AccessRole(name: Array("program".utf8), rights: shared + [Right(.kv, .write)])))
         agentToken = try cluster.issueToken(agentTokenID, role: "agent")
         programToken = try cluster.issueToken("program", role: "program")
+        cluster.scripted.afterTurn = { [unowned self] member, _ in
+            if member.status.revision > listed.revision { try followLists() }
+        }
         judge.promise = checkPromise
         machines = (1...6).map { machine("m\($0)") }
         for machine in machines { try machine.startAgent() }
@@ -114,10 +119,9 @@ package final class Fleet {
     }
 
     func look() throws {
-        if cluster.newest.status.revision > listed.revision { readLists() }
+        try followLists()
         try judge.judge(listed.entries, against: Set(machines.flatMap(\.healthy)), now: cluster.now)
         for machine in machines {
-            try checkInheritance(of: machine)
             guard let (lease, isTrusted) = machine.session, isTrusted else { continue }
             if cluster.now >= machine.core?.standing.safeUntil ?? 0, !machine.isPaused {
                 machine.session?.isTrusted = false
@@ -131,12 +135,36 @@ package final class Fleet {
         throw Violation("a session has outlived its machine")
     }
 
+    /// Checks what no revision may show, however briefly.
+    private func followLists() throws {
+        guard cluster.newest.status.revision > listed.revision else { return }
+        readLists()
+        for machine in machines {
+            try checkInheritance(of: machine)
+            guard let stored = cluster.state.machine(named: Array(machine.name.utf8)), stored.departure != nil,
+                !stored.isPresent, let entry = listed.entries.sorted().first(where: { $0.address == machine.address }),
+                stored.machine.identity == machine.identity
+            else { continue }
+            throw Violation("\(entry) is listed, although its machine has stopped or left")
+        }
+        if let revision = handoverRevision, listed.revision >= revision { handOver() }
+    }
+
+    private func handOver() {
+        handoverRevision = nil
+        note("the leader hands over")
+        cluster.scripted.send(.transferLeadership(to: nil), to: cluster.newest, as: .local)
+    }
+
     /// Once the cluster knows of a boot, no status from before it counts, however little time has passed.
     private func checkInheritance(of machine: FleetMachine) throws {
-        guard !machine.hasWebRun, listed.entries.contains(where: { ($0.service, $0.id) == ("web", machine.name) }),
+        guard !machine.hasWebRun,
+            let entry = listed.entries.sorted().first(where: { entry in
+                machine.ofWeb.contains { $0 == (entry.service, entry.id) }
+            }),
             cluster.state.machine(named: Array(machine.name.utf8))?.machine.identity == machine.identity
         else { return }
-        throw Violation("web is listed on \(machine.name), where it has not run since the boot")
+        throw Violation("\(entry) is listed, although it has not run since the boot")
     }
 
     private func readLists() {

@@ -14,6 +14,7 @@ import ConcordServiceFiles
 /// - `plain` comes from a file that only this boot has, without a check.
 /// - `app` is registered by the program with a retry id, a check and `remove_after`.
 /// - `tag` is registered by the program through Consul's API, without a check.
+/// - `twin` is registered in the same way, with a check of the port of `web`.
 final class FleetMachine {
     let name: String
     let identity: MachineIdentity
@@ -53,11 +54,12 @@ final class FleetMachine {
     /// What should be listed, if the machine has its name.
     var healthy: [FleetEntry] {
         guard isRunning, !isPaused else { return [] }
-        let all = [("web", name), ("plain", "p\(identity.boot)"), ("app", name), ("tag", "t\(identity.id)@\(name)")]
-        return all.filter { $0.0 != "web" || isWebHealthy }.map {
-            FleetEntry(service: $0.0, id: $0.1, address: address)
-        }
+        let others = [("plain", "p\(identity.boot)"), ("app", name), ("tag", "t\(identity.id)@\(name)")]
+        return (others + (isWebHealthy ? ofWeb : [])).map { FleetEntry(service: $0.0, id: $0.1, address: address) }
     }
+
+    /// The instances that are healthy only while `web` is.
+    var ofWeb: [(service: String, id: String)] { [("web", name), ("twin", "w\(identity.id)@\(name)")] }
 
     // MARK: Power
 
@@ -79,6 +81,7 @@ final class FleetMachine {
         // Like many a program, this one registers again when it has lost its agent.
         register("app")
         register("tag")
+        register("twin")
     }
 
     func killAgent() {
@@ -158,18 +161,22 @@ final class FleetMachine {
     }
 
     func register(_ service: String) {
-        let (isConsul, source) = (service == "tag", address)
+        let (isConsul, source) = (service != "app", address)
         let app: JSON = [
             "lease": "none", "address": address, "port": 82, "checks": [Self.check(port: 82, host: address)],
             "remove_after": "\(fleet.removeAfter)ms",
         ]
         let tag: JSON = ["Name": "tag", "ID": "t\(identity.id)", "Port": 83]
+        let check: JSON = ["TCP": "127.0.0.1:80", "Interval": "1s", "Timeout": "500ms"]
+        let twin: JSON = ["Name": "twin", "ID": "w\(identity.id)", "Port": 80, "Check": check]
         let line = isConsul ? "PUT /v1/agent/service/register" : "PUT /v1/services/app/\(name)"
-        call(line, isConsul ? tag : app, isConsul: isConsul) { [self] response in
+        call(line, service == "tag" ? tag : isConsul ? twin : app, isConsul: isConsul) { [self] response in
             guard response?.status ?? 500 < 300, source == address else {
                 return cluster.after(300, inProcess { [self] in register(service) })
             }
-            if registered.insert(service).inserted, isConsul, cluster.random.chance(percent: 50) { createSession() }
+            if registered.insert(service).inserted, service == "tag", cluster.random.chance(percent: 50) {
+                createSession()
+            }
         }
     }
 

@@ -24,7 +24,7 @@ package final class Days {
     static let hour = 60 * minute
     static let day = 24 * hour
     /// 1 March 2026 in UTC, on the members' wall clocks.
-    private static let wallStart: UInt64 = 1_772_323_200_000
+    static let wallStart: UInt64 = 1_772_323_200_000
 
     let cluster: FleetCluster
     /// No lifetime is longer. It is also the time in which things begin and members fail.

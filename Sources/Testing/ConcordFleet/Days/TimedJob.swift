@@ -2,7 +2,8 @@ import ConcordHTTP
 import ConcordReference
 import ConcordScripted
 
-/// A job whose machine asks at random times, and often not at all. It predicts each answer, and the missed runs.
+/// A job whose machine asks at random times, and often not at all. It also makes up for past times, and predicts each
+/// answer and the missed runs.
 final class TimedJob {
     private unowned let days: Days
     private let rule: TimedRule
@@ -14,6 +15,7 @@ final class TimedJob {
     private let retries: Bool
     private let wish: [String: JSON]
     private var first: UInt64?
+    private var runsCount = 0
     /// Whether each occurrence with a run has had a success.
     private var results: [UInt64: Bool] = [:]
 
@@ -21,7 +23,7 @@ final class TimedJob {
         self.days = days
         self.rule = rule
         path = "/v1/schedules/\(days.newName())"
-        interval = days.span == Days.day ? days.draw([1, 6]) * Days.hour : days.draw([5, 20, 60]) * Days.minute
+        interval = days.span == Days.day ? days.draw([1, 6]) * Days.hour : days.draw([5, 5, 20, 60]) * Days.minute
         let (minutes, minute) = (interval / Days.minute, days.below(5))
         offset = minute * Days.minute
         late = rule == .period ? nil : days.draw([2, 10, 90]) * Days.minute
@@ -37,7 +39,9 @@ final class TimedJob {
 
     /// The first call comes just after an occurrence, so that the job begins with a success.
     func begin() {
-        days.after(latest + interval + 1000 - wall) { [self] in try ask(callsLeft: 12) }
+        days.after(latest + interval + 1000 - wall) { [self] in
+            try ask(callsLeft: interval == 5 * Days.minute ? 50 : 12)
+        }
     }
 
     private func ask(callsLeft: Int) throws {
@@ -49,28 +53,59 @@ final class TimedJob {
         guard first != nil || age < late ?? interval else { return begin() }
         if first != nil { try checkMissed() }
         try run(age: age)
+        if days.below(3) == 0 { try makeUp(for: latest - interval * (1 + days.below(4))) }
+        if callsLeft.isMultiple(of: 25) {
+            for time in results.keys.sorted() where results[time] == true { try makeUp(for: time) }
+        }
         guard callsLeft > 0 else { return days.judged.append(rule) }
-        let pause = days.below(days.draw([interval / 4, interval, 3 * interval]))
+        let pause = days.below(days.draw([interval / 4, interval, interval, 3 * interval]))
         days.after(pause) { [self] in try ask(callsLeft: callsLeft - 1) }
     }
 
     private func run(age: UInt64) throws {
-        let (time, lease) = (latest, try days.grant(Days.minute))
+        let time = latest
         let isDue = results[time].map { retries && !$0 } ?? (age <= late ?? interval)
-        let start = try days.call(
-            .post, path, .object(wish.merging(["lease": .string(lease), "retry": .bool(retries)]) { $1 }))
-        guard start?["outcome"] == .string(isDue ? "started" : "skipped"),
-            !isDue || start?["period_start_ms"] == .number(Int(time))
-        else { throw Violation("\(path) gets \(start ?? .null) \(age) ms after \(time), with the results \(results)") }
-        if isDue {
-            let result = first == nil ? true : days.draw([true, true, false, nil])
+        guard try start(at: time, asking: [:]) != isDue else { return }
+        throw Violation("\(path) is \(isDue ? "skipped" : "started") \(age) ms after \(time), with \(results)")
+    }
+
+    /// A run for a named time must start if it is due and no run has been dropped yet, and never starts otherwise.
+    private func makeUp(for time: UInt64) throws {
+        guard let first, (first..<latest).contains(time) else { return }
+        let (isDue, isKept) = (results[time].map { retries && !$0 } ?? true, runsCount < 20)
+        let hasStarted = try start(at: time, asking: ["for": .string(Self.name(of: time))])
+        guard hasStarted ? !isDue : isDue && isKept else { return }
+        throw Violation("\(path) for \(Self.name(of: time)) is \(hasStarted ? "started again" : "refused")")
+    }
+
+    /// Every run lies in March 2026.
+    private static func name(of time: UInt64) -> String {
+        let minutes = (time - Days.wallStart) / Days.minute
+        let parts = [1 + minutes / 1440, minutes / 60 % 24, minutes % 60].map { $0 < 10 ? "0\($0)" : "\($0)" }
+        return "2026-03-\(parts[0])T\(parts[1]):\(parts[2])"
+    }
+
+    /// Asks for a run, and ends it in some way.
+    /// - Returns: whether it has started.
+    private func start(at time: UInt64, asking more: [String: JSON]) throws -> Bool {
+        let lease = try days.grant(Days.minute)
+        let body = [wish, more, ["lease": .string(lease), "retry": .bool(retries)]].flatMap { $0.map(\.self) }
+        let answer = try days.call(.post, path, .object(Dictionary(body) { $1 }), or: more.isEmpty ? nil : 409)
+        let hasStarted = answer?["outcome"] == .string("started")
+        if hasStarted {
+            guard answer?["period_start_ms"] == .number(Int(time)) else {
+                throw Violation("\(path) starts another run")
+            }
+            let result = first == nil ? true : days.draw([true, true, true, false, nil])
             results[time] = result == true
+            runsCount += 1
             first = first ?? time
             if let result {
-                try days.call(.patch, path, ["lease": lease, "token": start?["token"], "succeeded": result])
+                try days.call(.patch, path, ["lease": lease, "token": answer?["token"], "succeeded": result])
             }
         }
         try days.call(.delete, "/v1/leases/\(lease)")
+        return hasStarted
     }
 
     private func checkMissed() throws {

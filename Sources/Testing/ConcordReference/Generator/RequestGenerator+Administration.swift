@@ -141,7 +141,7 @@ extension RequestGenerator {
     }
 
     func capacityRequest() -> APIRequest {
-        let prefix = pick(["/a/", "/a/", "/a", "/a/b/", "/b/"])
+        let prefix = pick(["/a/", "/a/", "/a", "/a/b/", "/a/b/", "/a/c/", "/a/c/", "/a/b/c/", "/b/"])
         var request = APIRequest("GET", pick(["/v1/usage", "/v1/usage", "/v1/quotas"]))
         switch below(10) {
         case 0..<3:

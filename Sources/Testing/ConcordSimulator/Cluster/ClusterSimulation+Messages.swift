@@ -16,6 +16,9 @@ extension ClusterSimulation {
         if case .raft(let inner) = message {
             invariants.checkMessage(inner, from: sender.position, to: target?.position)
             checkLeaderStickiness(of: sender, inner)
+            if case .appendResponse(let response) = inner.body, case .matched(let index) = response.result {
+                sender.acknowledged[inner.term] = max(sender.acknowledged[inner.term] ?? .zero, index)
+            }
         }
         if plan.hasHealthChecks { checkProbeMessage(message, from: sender) }
         if case .announce = message { sender.hasAnnounced = true }

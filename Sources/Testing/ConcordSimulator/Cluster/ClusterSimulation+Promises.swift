@@ -60,9 +60,14 @@ extension ClusterSimulation {
         guard hasLost || member.turnsCount.isMultiple(of: 64), member.disk !== endurance?.copy, let id = member.id
         else { return }
         for witness in members where witness !== member {
-            guard let witnessID = witness.id, let memory = witness.running?.withReplica({ $0.recollection(of: id) }),
-                let evidence = member.running?.withReplica({ $0.evidence(in: memory, of: witnessID) })
+            guard let witnessID = witness.id, let memory = witness.running?.withReplica({ $0.recollection(of: id) })
             else { continue }
+            if memory.promise.matchIndex > member.acknowledged[memory.promise.term] ?? .zero {
+                problem("\(witness.name) remembers \(memory.promise) of \(member.name), which never acknowledged that")
+            }
+            guard let evidence = member.running?.withReplica({ $0.evidence(in: memory, of: witnessID) }) else {
+                continue
+            }
             problem("\(member.name) would halt if it met \(witness.name), although it has lost nothing: \(evidence)")
         }
     }

@@ -227,7 +227,8 @@ package final class ClusterSimulation {
                 let member = runnableMember(member, process, event)
             else { return }
             guard let message else { return step(member, .peerSending(id)) }
-            if !isWithheld(message, from: member) { receive(message, from: from, id, by: member) }
+            guard !isWithheld(message, from: member) else { return delay(message, from: from, id, to: member) }
+            receive(message, from: from, id, by: member)
         case .lost(let peer, let member, let process):
             guard let member = runnableMember(member, process, event) else { return }
             if let leaderContact = member.leaderContact, members[leaderContact.leader].id == peer {

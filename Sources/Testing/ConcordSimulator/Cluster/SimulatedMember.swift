@@ -92,6 +92,8 @@ final class SimulatedMember {
     var runningBuild = SimulatedBuild()
     /// The highest index that any of its processes has applied.
     var highestAppliedIndex = 0
+    /// The highest index that any of its processes has acknowledged in each term.
+    var acknowledged: [Term: LogIndex] = [:]
     var snapshotInstalledAt: UInt64 = 0
     /// How many times the member's address has changed.
     var moves = 0

@@ -179,7 +179,7 @@ package struct SimulationPlan: Sendable {
     }
 
     private mutating func meetNeighbours(_ random: inout SeededRandom) {
-        let plan = NeighbourPlan(&random)
+        let plan = NeighbourPlan(seed: seed, &random)
         neighbours = plan
         world = plan.world
         useLimitsOfProduction(&random)

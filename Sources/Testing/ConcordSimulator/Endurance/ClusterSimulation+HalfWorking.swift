@@ -77,10 +77,27 @@ extension ClusterSimulation {
         if number == 2, let other = members.first(where: { $0 !== victim }) {
             demand(at: other, register: 0, value: Array("withheld".utf8))
         }
+        if number == 2, let delay = endurance?.plan.entryDelayMicroseconds {
+            keepBehind(victim, unreadyFrom: now + delay + 200_000)
+        }
         if number == 4 { coverage.reached(.entriesWithheld) }
         for member in members where member !== victim || number != 3 {
             checkReads(at: member, fail: member === victim && number == 4)
         }
+    }
+
+    /// Under steady writes, every read at the victim completes, but too late.
+    private func keepBehind(_ victim: SimulatedMember, unreadyFrom time: UInt64) {
+        guard endurance?.withholdsEntries == true, let other = members.first(where: { $0 !== victim }) else { return }
+        demand(at: other, register: 0, value: Array("\(now)".utf8))
+        if now >= time { checkReads(at: victim, fail: true) }
+        events.schedule(.call { [unowned self] in keepBehind(victim, unreadyFrom: time) }, at: now + 500_000)
+    }
+
+    /// Delivers a withheld message late, unless the episode loses it.
+    func delay(_ message: PeerMessage, from sender: Int, _ id: MemberID, to member: SimulatedMember) {
+        guard let delay = endurance?.plan.entryDelayMicroseconds else { return }
+        events.schedule(.call { [unowned self] in receive(message, from: sender, id, by: member) }, at: now + delay)
     }
 
     /// Small messages arrive, as in an MTU black hole or when they overtake the entries on too narrow a link.

@@ -27,6 +27,8 @@ struct EndurancePlan: Sendable {
     let valueBytes: Int
     /// The longest stall of a member that limps.
     let stallMicroseconds: UInt64
+    /// How late withheld entries arrive; `nil` if they are lost.
+    let entryDelayMicroseconds: UInt64?
     /// Whether the leadership moves before a reverted member starts.
     let movesLeader: Bool
     /// Whether the operator holds the cluster at feature level 4.
@@ -49,6 +51,8 @@ struct EndurancePlan: Sendable {
         holdsLevel = random.chance(percent: 30)
         let timeout = RaftSettings().electionTimeoutMilliseconds * 1000
         let waits = 12 * (world.syncMicroseconds.upperBound + world.roundTripMicroseconds)
+        // A read must work within four seconds, and the entry that it waits for may have left some syncs before it.
+        entryDelayMicroseconds = episode == .withheldEntries && movesLeader ? 5_000_000 + waits / 3 : nil
         // A value goes to the leader and from there to the followers. A snapshot has all values.
         let bytes = (episode == .snapshot ? EndurancePlan.valuesCount + 1 : 2) * valueBytes
         let limps = episode == .limpingLeader || episode == .allLimp

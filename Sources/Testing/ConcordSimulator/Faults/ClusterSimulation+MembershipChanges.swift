@@ -276,16 +276,22 @@ extension ClusterSimulation {
                 return state
             })
         else { return }
+        var priorities = PriorityModel()
         for entry in invariants.committedEntries {
             state.beginEntry(epoch: Epoch(entry.term.rawValue), clock: entry.clock)
             switch entry.kind {
             case .noop: break
             case .commands:
-                for command in (try? CommandBatch.decode(entry.payload)) ?? [] { _ = state.apply(command) }
+                for command in (try? CommandBatch.decode(entry.payload)) ?? [] {
+                    priorities.follow(command, state.apply(command), state.members)
+                }
             case .configuration:
                 guard let configuration = Configuration(payload: entry.payload) else { continue }
                 check(configuration, entry.index, after: state.members)
                 state.configure(configuration.members.map(\.clusterMember))
+            }
+            if let complaint = priorities.check(state.members) {
+                return problem("after entry \(entry.index.rawValue), \(complaint)")
             }
         }
     }

@@ -31,8 +31,9 @@ extension ClusterSimulation {
         let observers = state.members.filter { $0.role == .observer }.map(\.id)
         change.remove += observers.filter { _ in random.chance(percent: 8) }
         let added = change.add.map(\.id)
+        let demotesAll = random.chance(percent: 4)
         for id in state.members.map(\.id) + added where !change.remove.contains(id) {
-            if random.chance(percent: added.contains(id) ? 60 : 12) {
+            if demotesAll || random.chance(percent: added.contains(id) ? 60 : 12) {
                 change.assignments.observers.append(id)
             } else if random.chance(percent: observers.contains(id) ? 35 : 5) {
                 change.assignments.voters.append(id)

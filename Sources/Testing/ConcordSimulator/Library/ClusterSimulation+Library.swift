@@ -1,3 +1,4 @@
+import ConcordAPI
 import ConcordBytes
 import ConcordClient
 import ConcordGateway
@@ -131,6 +132,10 @@ extension ClusterSimulation {
             guard !member.isPaused || healing != nil else { return library.unread.append(arrival) }
             library.requestsCount += 1
             traceEvent("#\(connection) asks \(member.name): \(String(decoding: bytes, as: UTF8.self).debugDescription)")
+            if let refusal = refusalForFullTable(of: bytes) {
+                library.output.append((connection, refusal))
+                return events.schedule(.call { [unowned self] in wakeLibrary(at: now) }, at: now + 100)
+            }
             let seat = start(LibraryConnection(self, number: connection, request: bytes), at: now)
             if usableMembers.contains(where: { $0 === member }) { connect(seat, to: member) }
             guard seat.link == nil else { return library.seats[connection] = seat }
@@ -139,6 +144,20 @@ extension ClusterSimulation {
         case .close(let connection):
             if let seat = library.seats.removeValue(forKey: connection), !seat.hasLeft { wake(seat, at: now) }
         }
+    }
+
+    /// In every fourth seed, deletions find no room for their retry records while the faults last. The library then sends
+    /// some without an id. A real table that full would refuse the other writes too, and leave nothing to delete.
+    private func refusalForFullTable(of request: [UInt8]) -> [UInt8]? {
+        guard plan.seed % 4 == 2, healing == nil, request.starts(with: "DELETE /v1/".utf8),
+            !request.starts(with: "DELETE /v1/kv".utf8), request.contains(Array("Concord-Client:".utf8))
+        else { return nil }
+        let problem: JSON = [
+            "code": "overloaded", "status": 429, "retryable": true, "detail": Problem.fullRetryTableDetail,
+        ]
+        let body = problem.description.utf8
+        let head = "HTTP/1.1 429 Too Many Requests\r\nContent-Type: application/problem+json\r\n"
+        return Array((head + "Content-Length: \(body.count)\r\n\r\n").utf8) + body
     }
 
     func checkLibrary(against state: StateMachine) {

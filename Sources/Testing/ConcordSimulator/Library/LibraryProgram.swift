@@ -67,7 +67,7 @@ struct LibraryProgram: Sendable {
     private func step() async throws {
         let (ttl, wait) = (Duration.seconds(1 + below(2)), Duration.seconds(10))
         if ledger.update({ $0.shelf != nil && $0.random.chance(percent: 35) }) { return try await useShelf() }
-        switch below(12) {
+        switch below(14) {
         case 0, 1:
             try await client.withLock("/lock", ttl: ttl, wait: wait) {
                 try await hold(.lock("/lock", $0.token), $0.lease, ttl: ttl, percent: 100, token: $0.token)
@@ -93,7 +93,20 @@ struct LibraryProgram: Sendable {
             _ = try await queue.enqueue(ConcordValue(ledger.update { $0.newCounter() }))
             _ = try await queue.withItem(ttl: ttl, wait: .milliseconds(500)) { try await complete($0, ttl: ttl) }
         case 7, 8: try await runJob(byCalendar: below(2) == 0, retries: below(2) == 0, ttl: ttl)
+        case 9, 10: try await addAndRemoveInstance()
         default: try await write()
+        }
+    }
+
+    /// Nobody else knows the instance, so only a repetition of the removal could fail to find it.
+    private func addAndRemoveInstance() async throws {
+        let instance = ServiceInstance(address: "10.1.0.1", port: 80, id: "\(below(.max))")
+        try await client.addInstance(instance, to: "own")
+        do {
+            try await client.removeInstance(instance.id, from: "own")
+        } catch {
+            ledger.update { $0.expect(error.code != .notFound, "the removal of \(instance.id) was repeated: \(error)") }
+            throw error
         }
     }
 

@@ -96,7 +96,7 @@ final class GreedyToken {
         case .consulSessions: return NeighbourRequest("PUT /v1/session/create", ["TTL": "1h"], isConsul: true)
         case .zooKeeperSessions: return .zooKeeper(type: 11, [])
         case .renewals:
-            let count = number.isMultiple(of: 10) ? 2000 : 100
+            let count = number.isMultiple(of: neighbourhood.plan.isFocused ? 2 : 10) ? 2000 : 100
             return NeighbourRequest("POST /v1/leases/keepalive", ["leases": Array(repeating: lease, count: count)])
         case .locks:
             let value = String(decoding: small, as: UTF8.self)

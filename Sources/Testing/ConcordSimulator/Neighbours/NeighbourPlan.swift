@@ -13,8 +13,14 @@ struct NeighbourPlan: Sendable {
     /// Whether the operator holds the cluster at feature level 5, where pools have no shares and messages no pieces.
     let holdsLevel: Bool
 
-    init(_ random: inout SeededRandom) {
+    /// Whether there is one habit at full strength, on the narrowest link, and all clients share a follower. Random
+    /// mixtures rarely come to that.
+    let isFocused: Bool
+
+    init(seed: UInt64, _ random: inout SeededRandom) {
+        isFocused = seed.isMultiple(of: 3)
         world.bytesPerSecond = random.draw(from: [375_000, 375_000, 375_000, 1_250_000, 2_500_000, 125_000_000])
+        if isFocused { world.bytesPerSecond = 375_000 }
         world.latencyMicroseconds = random.draw(from: [0, 1000, 10_000])
         world.syncMicroseconds = 0...random.draw(from: [0, 2000, 10_000])
         valueBytes = random.draw(from: world.bytesPerSecond > 2_500_000 ? [20_000] : [20_000, 100_000, 500_000])
@@ -25,6 +31,10 @@ struct NeighbourPlan: Sendable {
             let habit = random.draw(
                 from: number == 0 && random.chance(percent: 50) ? GreedyHabit.bulk : GreedyHabit.allCases)
             crowds.append((habit, random.draw(from: GreedyHabit.bulk.contains(habit) ? [2, 8] : [4, 20, 80])))
+        }
+        if isFocused {
+            let habit = GreedyHabit.allCases[Int(seed / 3 % UInt64(GreedyHabit.allCases.count))]
+            crowds = [(habit, GreedyHabit.bulk.contains(habit) ? 8 : 80)]
         }
         let pools = [
             ("idempotency_keys_max", 400), ("idempotency_bytes_max", 200_000), ("clients_max", 100),

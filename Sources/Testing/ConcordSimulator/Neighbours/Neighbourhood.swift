@@ -17,6 +17,8 @@ final class Neighbourhood {
     var answersCount = 0
     private(set) var isRevoked = false
     private var allClients: [NeighbourClient] = []
+    /// The follower that all clients of a focused run use.
+    private var focus: SimulatedMember?
     private var serial = 0
     private var isOver = false
 
@@ -40,7 +42,7 @@ final class Neighbourhood {
     }
 
     func client(_ token: String?, at member: SimulatedMember? = nil) -> NeighbourClient {
-        let client = NeighbourClient(token, at: member ?? random.draw(from: simulation.members), in: self)
+        let client = NeighbourClient(token, at: focus ?? member ?? random.draw(from: simulation.members), in: self)
         allClients.append(client)
         return client
     }
@@ -107,6 +109,7 @@ final class Neighbourhood {
         ]
         if plan.hasQuota { requests.append(NeighbourRequest("PUT /v1/quotas?prefix=/greedy/", ["bytes": 1000])) }
         demand("the set-up", requests + changeSettings(factor: 1), of: client(nil)) { [self] in
+            if plan.isFocused { focus = simulation.members.first { !$0.isLeader } }
             Bystander(in: self).start()
         }
     }

@@ -17,19 +17,19 @@ extension RareCase {
     fileprivate var seed: UInt64 {
         switch self {
         case .readOnlyCluster: 0
-        case .voteSplitInBadWorld: 0
-        case .splitAfterHungFirstWrite: 0
-        case .rivalGoneAfterHang: 0
-        case .delayedMessageAtHealing: 0
+        case .voteSplitInBadWorld: 12_000_000_002
+        case .splitAfterHungFirstWrite: 12_000_000_094
+        case .rivalGoneAfterHang: 137
+        case .delayedMessageAtHealing: 34
         case .doctorBeyondLimit: 0
         case .etcdBelowItsLevel: 0
         case .consulBelowItsLevel: 0
-        case .clientsAtStrandedMember: 0
-        case .reconnectWhileDisksAreFull: 0
-        case .diskFreedDuringPause: 0
+        case .clientsAtStrandedMember: 220
+        case .reconnectWhileDisksAreFull: 4
+        case .diskFreedDuringPause: 315
         case .catchUpFromSlowDisk: 0
         case .leaderWithSlowClock: 0
-        case .equalWrites: 0
+        case .equalWrites: 5
         case .leaderOfOtherCluster: 0
         }
     }

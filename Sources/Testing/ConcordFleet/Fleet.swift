@@ -52,6 +52,7 @@ package final class Fleet {
                 result.changes.append(change)
                 try fleet.make(change, isRough: only == nil && fleet.cluster.random.chance(percent: 35))
                 try fleet.settle()
+                try fleet.cluster.checkInvariants()
             }
             result.revision = fleet.listed.revision.rawValue
         } catch {

@@ -92,6 +92,11 @@ final class FleetCluster {
         }
     }
 
+    /// Checks the state now, however much that costs.
+    func checkInvariants() throws {
+        if let broken = InvariantWatch.look(at: state) { throw Violation("\(newest.name): \(broken)") }
+    }
+
     /// Ends the cycles between the run and its closures.
     func end() {
         events = []

@@ -1,7 +1,7 @@
 package import ConcordModel
 package import ConcordReplica
 import ConcordRaft
-import ConcordState
+package import ConcordState
 
 /// Checks the invariants of one replica and of its state after each turn, or as often as their cost allows.
 ///
@@ -9,6 +9,7 @@ import ConcordState
 /// checks take a fixed share of a run however large its tables grow, and the same seed makes them at the same turns.
 package struct InvariantWatch {
     private var replicaCredit = 0
+    /// The state is nearly empty at first, so the first check waits.
     private var stateCredit = -1000
     private var checkedProgress: (applied: LogIndex, last: LogIndex, term: Term, size: Int)?
     private var checkedHash: UInt128 = 0
@@ -18,7 +19,7 @@ package struct InvariantWatch {
     private static let replicaCreditPerTurn = 24
     /// After other turns, which are mostly heartbeats, it must have saved this much.
     private static let replicaCreditMax = 16 * replicaCreditPerTurn
-    /// One record of a state takes as long to compare as this many turns should spend on it.
+    /// So many turns pay for the comparison of one record.
     private static let turnsPerRecord = 50
     /// What an empty state costs, in records.
     private static let emptyStateRecords = 20
@@ -39,21 +40,28 @@ package struct InvariantWatch {
     ) -> String? {
         replicaCredit = min(replicaCredit + Self.replicaCreditPerTurn, Self.replicaCreditMax)
         stateCredit = min(stateCredit + 1, 0)
-        var broken: [String] = []
         let progress = replica.progress
         if replicaCredit >= (checkedProgress.map { $0 == progress } == true ? Self.replicaCreditMax : 0) {
             checkedProgress = progress
-            broken = replica.brokenInvariants(renewals: replica.isLeader ? renewals() : [:])
             replicaCredit = -progress.size
+            let broken = replica.brokenInvariants(renewals: replica.isLeader ? renewals() : [:])
+            if !broken.isEmpty { return Self.text(broken) }
         }
-        if stateCredit == 0, checksState, replica.state.stateHash != checkedHash {
-            let state = replica.state
-            checkedHash = state.stateHash
-            stateCredit -= Self.turnsPerRecord * (Self.emptyStateRecords + Int(StateScrub(state).recordsCount))
-            if let difference = StateComparison.difference(inImageOf: state) { return difference }
-            broken += state.brokenInvariants
-        }
-        return broken.isEmpty ? nil : "these invariants do not hold: \(broken.joined(separator: "; "))"
+        guard stateCredit == 0, checksState, replica.state.stateHash != checkedHash else { return nil }
+        let state = replica.state
+        checkedHash = state.stateHash
+        stateCredit -= Self.turnsPerRecord * (Self.emptyStateRecords + Int(StateScrub(state).recordsCount))
+        return Self.look(at: state)
+    }
+
+    /// - Returns: what is broken, or `nil`.
+    package static func look(at state: StateMachine) -> String? {
+        let broken = state.brokenInvariants
+        return broken.isEmpty ? StateComparison.difference(inImageOf: state) : text(broken)
+    }
+
+    private static func text(_ broken: [String]) -> String {
+        "these invariants do not hold: \(broken.joined(separator: "; "))"
     }
 }
 

@@ -1,8 +1,8 @@
 import ConcordBytes
 import ConcordModel
 
-// What must hold between two entries, beyond what `StateImageReader` demands of every state. The simulator also compares
-// each derived field with the one that the reader rebuilds.
+// What must hold between two entries, beyond what `StateImageReader` demands of every state. The simulator also
+// compares each derived field with the one that the reader rebuilds.
 
 extension StateMachine {
     /// Takes time linear in the size of the state.

@@ -14,7 +14,8 @@ extension Days {
     func beginMachines(_ rule: TimedRule) throws {
         let victimsCount = rule == .deadMachine ? 1 : 4
         var leases = try (0..<5).map { try attach("m\($0)", serving: $0 < victimsCount ? "lost" : "kept") }
-        var (renewedAt, isOver) = (now, false)
+        var renewedAt = now
+        var isOver = false
         func renew() throws {
             renewedAt = now
             try call(.post, "/v1/leases/keepalive", ["leases": leases])
@@ -65,7 +66,8 @@ extension Days {
             watch(listed, from: renewedAt + ttl + grace, to: now + grace + doubt)
             guard span == Self.day else { return listed.then = finish }
             let known = Lifetime(rule, "the record of m0") { [self] in try machine("m0") != nil }
-            let registered = Lifetime(rule, "the instance of m0") { [self] in try instancesCount(of: "lost", "?all") > 0
+            let registered = Lifetime(rule, "the instance of m0") { [self] in
+                try instancesCount(of: "lost", "?all") > 0
             }
             for lifetime in [known, registered] {
                 watch(lifetime, from: renewedAt + ttl + 3 * Self.day, to: now + 3 * Self.day)

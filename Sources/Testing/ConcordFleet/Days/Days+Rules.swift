@@ -46,7 +46,7 @@ extension Days {
 
     private func beginLease(_ rule: TimedRule) throws {
         let (ttl, path) = (drawDuration(), "/v1/kv/\(newName())")
-        let lifetime = Lifetime(rule, "the lease of \(path)") { [self] in try call(.get, path, or: 404) != nil }
+        let lifetime = Lifetime(.lease, "the lease of \(path)") { [self] in try call(.get, path, or: 404) != nil }
         var lease = ""
         try watch(lifetime, ttl, Self.life(ofTTL: ttl)) {
             lease = try grant(ttl)
@@ -67,6 +67,7 @@ extension Days {
     private func evict(_ lease: String, of ttl: UInt64, _ lifetime: Lifetime) throws {
         let (sent, rest) = (now, draw([nil, 1000 + below(min(ttl, Self.day - 1000))]))
         try call(.post, "/v1/leases/\(lease)/evict" + (rest.map { "?ttl=\($0)ms" } ?? ""))
+        lifetime.rule = .evictedLease
         if let rest { lifetime.shorten(from: sent + rest, to: now + Self.life(ofTTL: rest)) }
         during(lifetime) { [self] in
             guard try call(.post, "/v1/leases/\(lease)/keepalive", or: 410) != nil else { return }

@@ -10,9 +10,9 @@ import ConcordScripted
 
 /// Hours or days of a cluster in which little happens, for the rules that act only after such a time.
 ///
-/// The members' heartbeats are 10 s or a minute apart, and the clock skips from one deadline to the next. So no timer is
-/// shortened, and none sees a stall. A client starts things that must end by themselves, and looks at each just before
-/// it may end and just after it must have. Meanwhile leaders change and members restart.
+/// The members' heartbeats are 10 s or a minute apart, and the clock skips from one deadline to the next. So no timer
+/// is shortened, and none sees a stall. A client starts things that must end by themselves, and looks at each just
+/// before it may end and just after it must have. Meanwhile leaders change and members restart.
 package final class Days {
     package struct Result: Equatable, Sendable {
         /// The rules whose end has been seen, in that order.
@@ -83,6 +83,7 @@ package final class Days {
             if let position = agenda.firstIndex(where: { $0.at <= now }) { try agenda.remove(at: position).action() }
             cluster.scripted.sent = []
         }
+        try cluster.checkInvariants()
     }
 
     /// Watches something from now on, or moves its end.
@@ -105,7 +106,8 @@ package final class Days {
     // MARK: Faults
 
     private func fail() throws {
-        let (members, began) = (cluster.scripted.members, now)
+        let members = cluster.scripted.members
+        let began = now
         let leader = members.first { $0.status.raftStatus.role == .leader } ?? members[0]
         let term = leader.status.raftStatus.term
         var unlogged: UInt64 = 0
@@ -196,9 +198,8 @@ package final class Days {
         let (began, index) = (now, cluster.newest.status.lastNumber)
         let response = try cluster.ask(request, or: refusal.map { [$0] } ?? [])
         if cluster.newest.status.lastNumber > index { lastWriteAt = began }
-        note(
-            "\(String(decoding: request.target + [0x20] + request.body.prefix(200), as: UTF8.self)) → \(response.status) "
-                + String(decoding: response.body.prefix(400), as: UTF8.self))
+        note(String(decoding: request.target + [0x20] + request.body.prefix(200), as: UTF8.self))
+        note("  \(response.status) " + String(decoding: response.body.prefix(400), as: UTF8.self))
         return response.status == refusal ? nil : JSON(parsing: response.body[...]) ?? .object([:])
     }
 }

@@ -23,7 +23,7 @@ final class Lifetime {
         case leader(UInt64)
     }
 
-    let rule: TimedRule
+    var rule: TimedRule
     let name: String
     /// Runs once the end has been seen.
     var then: () throws -> Void = {}

@@ -44,8 +44,8 @@ extension ClusterModel {
         }
     }
 
-    /// Whether the changes since an earlier state, taken as one write, keep the quotas in bytes. A write that does not grow
-    /// a prefix is bound only by its debt.
+    /// Whether the changes since an earlier state, taken as one write, keep the quotas in bytes. A write that does not
+    /// grow a prefix is bound only by its debt.
     func keepsBudgets(since before: ClusterModel) -> Bool {
         defersLimits
             || quotas.allSatisfy { prefix, limits in

@@ -36,7 +36,8 @@ extension ClusterModel {
             }
     }
 
-    /// Runs a write without the limits of the state and the quotas, and keeps it if it has taken no count beyond its limit.
+    /// Runs a write without the limits of the state and the quotas, and keeps it if it has taken no count beyond its
+    /// limit.
     mutating func keepingIfNetEffectFits<Reply>(_ write: (inout ClusterModel) -> Reply?) -> Reply? {
         var changed = self
         changed.defersLimits = true

@@ -1,5 +1,6 @@
 // Jobs that start once per period.
-// The model knows only periods of a fixed length, and counts missed ones only for a job that has never changed its line.
+// The model knows only periods of a fixed length, and counts missed ones only for a job that has never changed its
+// line.
 
 struct ScheduledJob {
     struct Run {

@@ -1,6 +1,7 @@
 import ConcordGateway
 import ConcordModel
 import ConcordRaft
+import ConcordReference
 import ConcordReplica
 import ConcordScripted
 
@@ -85,7 +86,11 @@ extension ClusterSimulation {
         guard now < since + Self.stopMicroseconds.limit else {
             return problem("\(member.name) has not exited \((now - since) / 1000) ms after it began to stop")
         }
-        let hasSlowClient = wire.links.contains { $0.member === member && $0.stalledUntil > since }
+        let hasSlowClient = wire.links.contains { link in
+            let isUnfinished = (link.conversation as? HTTPConversation)?.current?.request.isCutShort == true
+            let hasUnread = link.channel.unsentBytes + link.withheldBytes > 0
+            return link.member === member && (link.stalledUntil > since || isUnfinished || hasUnread)
+        }
         guard !hasSlowClient, let idleSince = member.idleSince, idleSince + 200_000 < now else { return }
         problem("\(member.name) has answered everything, but does not exit")
     }

@@ -62,7 +62,9 @@ extension ClusterSimulation {
             }
             return check(call, grants: leader.key, to: lease, at: response.revision, model)
         case (.campaign(_, let value), nil) where call.code == 2:
-            guard let own = model.put(of: value), let end = model.end(of: own.key, created: own.created) else {
+            guard let own = model.put(of: value), let end = model.end(of: own.key, created: own.created),
+                end <= call.revisionMax
+            else {
                 return "its claim has not ended"
             }
             let next = model.events.first { $0.current.key == own.key && $0.current.modified > end }
@@ -72,7 +74,7 @@ extension ClusterSimulation {
             return model.put(of: value)?.modified == response.revision ? nil : "the value is not in that revision"
         case (.proclaim(let leader, let value), nil) where call.code == 2:
             coverage.reached(.etcdFormerLeaderRefused)
-            let hasEnded = model.end(of: leader.key, created: UInt64(leader.created)) != nil
+            let hasEnded = model.end(of: leader.key, created: UInt64(leader.created)) ?? .max <= call.revisionMax
             return hasEnded && model.put(of: value) == nil ? nil : "a leader is refused, or a refusal has written"
         case (.resign(let leader), let response?):
             let end = model.end(of: leader.key, created: UInt64(leader.created))
@@ -82,7 +84,9 @@ extension ClusterSimulation {
             let isRight = response.revision >= call.revisionMin && oldest.map { [$0] } == response.entries(2, "kv")
             return isRight ? nil : "the leader is \(oldest as Any)"
         case (.leader, nil) where call.code == 2:
-            let wasVacant = (call.revisionMin...model.revision).contains { model.oldestClaim(at: $0) == nil }
+            let wasVacant = (call.revisionMin...max(call.revisionMin, min(call.revisionMax, model.revision))).contains {
+                model.oldestClaim(at: $0) == nil
+            }
             return wasVacant ? nil : "there has been a leader all the time"
         case (.unlock, _?): return nil
         case (.lock, nil) where call.code == 2: return nil

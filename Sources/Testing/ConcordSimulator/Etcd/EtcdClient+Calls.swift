@@ -31,6 +31,8 @@ extension EtcdClient {
         var returnedAt = UInt64.max
         /// The highest revision that a client had seen by then.
         var revisionAtEnd: UInt64 = 0
+        /// The highest revision that a member had applied by then. No later one can explain the answer.
+        var revisionMax = UInt64.max
 
         /// The parts of a stream add up to the response of a Range.
         mutating func take(_ message: WireMessage) {

@@ -3,7 +3,9 @@ import ConcordEtcd
 import ConcordGateway
 import ConcordModel
 import ConcordReference
+import ConcordReplica
 import ConcordScripted
+import ConcordState
 
 struct EtcdWorkload {
     var requests: EtcdRequests
@@ -188,6 +190,8 @@ final class EtcdClient: WireClient {
         guard var call = call.take() else { return }
         (call.code, call.message, call.returnedAt) = (code, message, simulation.now)
         call.revisionAtEnd = requests.revision
+        call.revisionMax =
+            simulation.members.compactMap { $0.running?.withReplica { $0.state.etcdRevision } }.max() ?? .max
         if code == 0, call.partsCount > 1 { simulation.coverage.reached(.etcdRangeStreamed) }
         simulation.etcd.calls.append(call)
         guard code == 0, let response = call.response else { return }

@@ -26,7 +26,7 @@ struct MachineSize {
         return vitals
     }
 
-    // These two restate docs/reference/capacity.md.
+    // These two give the table and the rule of docs/reference/capacity.md.
     var memoryRoom: UInt64 { memoryBytes.map { ($0 * 3 / 4 - (32 << 20)) * 2 / 5 } ?? Room.unlimited.memoryBytes }
     var diskRoom: UInt64 { (diskBytes - (48 << 20)) / 6 }
 }
@@ -72,7 +72,9 @@ extension ClusterSimulation {
             return roomWatch.wrongCount = 0
         }
         checkStillCounted(voters, in: state)
-        guard let healed = healing?.quorum, let complaint = complaint(about: state.room, of: voters, healed) else {
+        guard let healing, let leader, healing.quorum.contains(leader.position),
+            let complaint = complaint(about: state.room, of: voters, healing.quorum)
+        else {
             return roomWatch.wrongCount = 0
         }
         roomWatch.wrongCount += 1

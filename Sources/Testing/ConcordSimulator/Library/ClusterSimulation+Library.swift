@@ -146,8 +146,8 @@ extension ClusterSimulation {
         }
     }
 
-    /// In every fourth seed, deletions find no room for their retry records while the faults last. The library then sends
-    /// some without an id. A real table that full would refuse the other writes too, and leave nothing to delete.
+    /// In every fourth seed, deletions find no room for their retry records while the faults last. The library then
+    /// sends some without an id. A real table that full would refuse the other writes too, and leave nothing to delete.
     private func refusalForFullTable(of request: [UInt8]) -> [UInt8]? {
         guard plan.seed % 4 == 2, healing == nil, request.starts(with: "DELETE /v1/".utf8),
             !request.starts(with: "DELETE /v1/kv".utf8), request.contains(Array("Concord-Client:".utf8))

@@ -48,7 +48,8 @@ extension ClusterSimulation {
         return Array(bytes[fitting...])
     }
 
-    /// Decides what happens after a part of an answer: the client reads on after a while, it leaves, or the member dies.
+    /// Decides what happens after a part of an answer: the client reads on after a while, it leaves, or the member
+    /// dies.
     func pauseWithinAnswer(on link: WireLink) {
         guard var narrow = wire.narrow else { return }
         defer { wire.narrow = narrow }

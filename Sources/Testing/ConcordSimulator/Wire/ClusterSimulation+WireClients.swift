@@ -141,7 +141,8 @@ extension ClusterSimulation {
         openTurn(of: member)
         wire.connectionsCount += 1
         let address = "10.0.\(wire.connectionsCount / 256).\(wire.connectionsCount % 256)"
-        let (gateway, streamBytes) = (ingress.port.gateway, drawNarrowSocket())
+        let gateway = ingress.port.gateway
+        let streamBytes = drawNarrowSocket()
         if wire.narrow != nil { gateway.limits.streamBytes = streamBytes ?? OverloadLimits.streamOutputBytes }
         let (conversation, channel) = seat.client.connect(to: member, ingress, from: address)
         conversation.address = address
@@ -228,7 +229,8 @@ extension ClusterSimulation {
     func readOutput(of channel: Channel) {
         if let client = neighbourhood?.clients[ObjectIdentifier(channel)] { return client.read() }
         guard let link = wire.links.first(where: { $0.channel === channel }), now >= link.stalledUntil else { return }
-        let (wasSilent, withheld) = (link.conversation.output.isEmpty, withholdOutput(on: link))
+        let wasSilent = link.conversation.output.isEmpty
+        let withheld = withholdOutput(on: link)
         link.withheldBytes = withheld.count
         if !channel.output.isEmpty {
             channel.lastSent = link.member.clock.milliseconds(now)

@@ -147,6 +147,14 @@ package final class RequestGenerator {
         return chance(request.hasChunks ? 2 * unusualPercent : unusualPercent / 2) ? reframed(request) : request
     }
 
+    /// A request that a member serves even on a connection beyond its limit.
+    package func monitoringRequest(certificate: String?) -> APIRequest {
+        var request = APIRequest("GET", pick(["/v1/doctor", "/v1/doctor", "/v1/activity"]))
+        request.certificate = certificate
+        addCommonOptions(to: &request)
+        return request
+    }
+
     private func draw() -> APIRequest {
         if known.leases.isEmpty, profile != .tree { return grant() }
         var rest = below(families.reduce(0) { $0 + $1.weight })

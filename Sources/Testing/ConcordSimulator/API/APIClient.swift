@@ -154,8 +154,9 @@ final class APIClient: WireClient {
 
     private func send(on conversation: HTTPConversation, to member: SimulatedMember) {
         let isUnfinished = isSlow && conversation.flaw == nil && !conversation.isWaiting
+        let monitors = conversation.flaw == .isOneTooMany && simulation.chance(20)
         let request =
-            errand
+            errand ?? (monitors ? generator.monitoringRequest(certificate: certificate) : nil)
             ?? (isUnfinished ? generator.unfinishedRequest() : generator.next(for: number, certificate: certificate))
         isSlow = false
         guard conversation.flaw != .lacksTLS || !request.isHead else { return }

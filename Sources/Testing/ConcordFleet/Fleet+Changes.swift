@@ -11,7 +11,7 @@ import ConcordState
 package enum FleetChange: CaseIterable, Sendable {
     case serviceFlips, agentRestarts, reboot, replacement, pause, move, clone, scaleIn, partition
     case tokenRotates, tokenIsReplaced, instanceIsRemoved, forceLeave, outage, lostAnswers, moveAndAbsence
-    case reportsGetLost
+    case stragglers, reportsGetLost
 
     /// Lost reports are one of the troubles that the other changes meet by chance.
     static let drawn = allCases.filter { $0 != .reportsGetLost }
@@ -54,6 +54,7 @@ extension Fleet {
         case .clone: try clone(machine)
         case .scaleIn: try scaleIn()
         case .partition: try partition()
+        case .stragglers: try healInSteps()
         case .outage: try outage(seenBy: machine)
         case .lostAnswers: try loseAnswers(of: machine)
         case .tokenRotates, .tokenIsReplaced: try changeToken(keepsID: change == .tokenRotates)
@@ -207,6 +208,22 @@ extension Fleet {
         defer { handoverRevision = nil }
         try cluster.pass(ttl + cluster.random.below(2 * ttl))
         for machine in victims { machine.isCutOff = false }
+        try cluster.pass(AgentLimits.callMilliseconds + returnPromise)
+    }
+
+    /// All machines are cut off, and the leader changes when the first lease ends. Four return before their new TTL is
+    /// over, and the others just after it.
+    private func healInSteps() throws {
+        for machine in machines { machine.isCutOff = true }
+        func isAlive(_ machine: FleetMachine) -> Bool {
+            cluster.state.machine(named: Array(machine.name.utf8))?.lease != nil
+        }
+        for _ in 0..<ttl / 10 where machines.allSatisfy(isAlive) { try cluster.pass(20) }
+        handOver()
+        try cluster.pass(ttl * 6 / 10 + cluster.random.below(ttl / 5))
+        for machine in machines.filter(isAlive).prefix(4) { machine.isCutOff = false }
+        try cluster.pass(ttl / 2)
+        for machine in machines { machine.isCutOff = false }
         try cluster.pass(AgentLimits.callMilliseconds + returnPromise)
     }
 

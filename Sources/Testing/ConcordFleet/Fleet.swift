@@ -151,7 +151,7 @@ package final class Fleet {
         if let revision = handoverRevision, listed.revision >= revision { handOver() }
     }
 
-    private func handOver() {
+    func handOver() {
         handoverRevision = nil
         note("the leader hands over")
         cluster.scripted.send(.transferLeadership(to: nil), to: cluster.newest, as: .local)

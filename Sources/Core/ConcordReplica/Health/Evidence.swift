@@ -35,9 +35,11 @@ struct AgentCensus: Sendable {
     /// When the others' leases ended, on the cluster clock and in ascending order.
     private var endedAt: [UInt64] = []
     private var longestTTL: UInt64 = 0
+    private let watchedMilliseconds: UInt64
 
     /// - Parameter watchedMilliseconds: for how long this leader has listened. It gave each lease a full TTL then.
     init(_ machines: [StoredMachine], watchedMilliseconds: UInt64, remaining: (LeaseID) -> UInt64?) {
+        self.watchedMilliseconds = watchedMilliseconds
         // A planned stop says nothing about the network.
         for stored in machines where stored.departure == nil {
             let ttl = stored.machine.ttlMilliseconds
@@ -54,10 +56,16 @@ struct AgentCensus: Sendable {
     /// How long the agents may need to return after a partition.
     var returnMilliseconds: UInt64 { longestTTL }
 
+    /// The most that a machine which counts as late has left of its lease.
+    var lateMilliseconds: UInt64 { longestTTL / 2 }
+
     /// Machines that fell silent well before this one say nothing about it. After the grace, any agent is proof enough.
     func doubtsSilence(since start: UInt64, clock: UInt64) -> Bool {
         guard heardCount == 0 || clock < start + HealthLimits.panicGraceMilliseconds else { return false }
-        let ended = endedAt.count - endedAt.count(below: start - min(start, longestTTL))
+        // A lease that has had only this leader's first TTL would have ended with those before its term.
+        let began = clock - min(clock, watchedMilliseconds)
+        let due = start <= began + longestTTL + longestTTL / 8 ? min(start, began) : start
+        let ended = endedAt.count - endedAt.count(below: due - min(due, longestTTL))
         return suggestsPartition(silent: lateCount + ended, heard: heardCount)
     }
 }
@@ -69,6 +77,9 @@ struct SilentInstances: Sendable {
     private var confirmed: Set<ServiceInstanceKey> = []
     private var reviewedAt: UInt64 = 0
     private var hasNews = false
+    /// The leases that end at these times of the cluster clock had missed renewals when most machines were silent.
+    /// Their agents get as long to return as those whose leases had ended by then.
+    private var stragglers: (ends: ClosedRange<UInt64>, notBefore: UInt64)?
 
     /// Reviews are spaced, because each looks at all machines.
     var nextReview: UInt64 {
@@ -93,17 +104,24 @@ struct SilentInstances: Sendable {
     mutating func review(_ census: AgentCensus, clock: UInt64, now: UInt64) -> [ServiceInstanceKey] {
         reviewedAt = now
         hasNews = false
+        if census.doubtsSilence(since: clock, clock: clock) {
+            stragglers = (clock...clock + census.lateMilliseconds, now + census.returnMilliseconds)
+        }
         var found: [ServiceInstanceKey] = []
         for (instance, silence) in waiting {
             if census.doubtsSilence(since: silence.since, clock: clock) {
                 waiting[instance]?.notBefore = now + census.returnMilliseconds
-            } else if now >= silence.notBefore {
+            } else if now >= silence.notBefore, !awaitsStraggler(since: silence.since, now: now) {
                 waiting[instance] = nil
                 found.append(instance)
             }
         }
         confirmed.formUnion(found)
         return found.map { ($0.key, $0) }.sorted { $0.0 < $1.0 }.map(\.1)
+    }
+
+    private func awaitsStraggler(since start: UInt64, now: UInt64) -> Bool {
+        stragglers.map { $0.ends.contains(start) && now < $0.notBefore } ?? false
     }
 }
 

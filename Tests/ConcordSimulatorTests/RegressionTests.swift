@@ -35,4 +35,44 @@ extension RareCase {
         case .leaderOfOtherCluster: 2032
         }
     }
+
+    /// Some cases are too rare for random faults.
+    fileprivate func plan(seed: UInt64) -> SimulationPlan {
+        var plan = SimulationPlan(seed: seed)
+        switch self {
+        case .readOnlyCluster:
+            plan.snapshots.logBytes = 64 << 20
+            plan.script(isolations(until: 7000) + [(.badMemory, 2050)], lasting: 7000)
+        case .catchUpFromSlowDisk:
+            plan.snapshots.logBytes = 300
+            plan.script(isolations(until: 2000), lasting: 2000)
+        case .consulBelowItsLevel:
+            // The members elect nobody before one of them is left out of the healed quorum.
+            let first: UInt64 = 120 + seed % 100
+            plan.script(stride(from: first, to: first + 1300, by: 100).map { (.powerCutOfAll, $0) }, lasting: 1500)
+        default: break
+        }
+        return plan
+    }
+
+    /// Equal faults overlap, so the same links stay cut.
+    private func isolations(until end: UInt64) -> [(FaultClass, milliseconds: UInt64)] {
+        stride(from: 1000, to: end, by: 100).map { (.isolation, $0) }
+    }
+}
+
+extension SimulationPlan {
+    /// Gives three members these faults, which all make the same random choices.
+    fileprivate mutating func script(_ wanted: [(FaultClass, milliseconds: UInt64)], lasting milliseconds: UInt64) {
+        members = 3
+        classes = Set(wanted.map(\.0))
+        faultyMicroseconds = milliseconds * 1000
+        guard let first = faults.first else { return }
+        faults = wanted.map { faultClass, time in
+            var fault = first
+            fault.faultClass = faultClass
+            fault.time = time * 1000
+            return fault
+        }
+    }
 }

@@ -64,8 +64,8 @@ extension HistoryChecker {
             return check(notifications, of: conversation, &watches)
         }
         guard let found = complaint(watches) else { return nil }
-        guard let call = conversation.calls.first(where: { $0.reply == nil }), call.request.name.hasPrefix("setWatches"),
-            let last = notifications.last?.moment.index
+        guard let call = conversation.calls.first(where: { $0.reply == nil }),
+            call.request.name.hasPrefix("setWatches"), let last = notifications.last?.moment.index
         else { return found }
         let isExplained = versions[min(call.sent.index, last)...last].contains { model in
             var trial = watches

@@ -189,18 +189,6 @@ extension StateMachine {
     package var checkChangesCount: UInt64 { tree.services.statusChangesCount }
 }
 
-extension OrderedIndex<ServiceTally> {
-    fileprivate var all: [ServiceTally] {
-        var found: [ServiceTally] = []
-        var cursor = start
-        while let tally = record(at: cursor) {
-            found.append(tally)
-            advance(&cursor)
-        }
-        return found
-    }
-}
-
 extension [UInt64] {
     /// Returns the position that keeps an ascending array sorted.
     fileprivate func insertionIndex(of number: UInt64) -> Int {

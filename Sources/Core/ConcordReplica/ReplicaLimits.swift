@@ -1,4 +1,4 @@
-package enum ReplicaLimits {
+@usableFromInline package enum ReplicaLimits {
     /// The maximum number of pending requests; further ones are rejected as overload. It matches the connection limit,
     /// since each connection carries one request at a time.
     package static let waitingRequestsMax = 10_000
@@ -13,7 +13,7 @@ package enum ReplicaLimits {
     /// A command batch is closed at this size, so that its disk write and message do not delay heartbeats for long.
     package static let batchBytes = 1 << 20
     /// A request up to this size passes larger ones. It covers locks, leases, registrations and most keys.
-    package static let smallRequestBytesMax = 4096
+    @inlinable package static var smallRequestBytesMax: Int { 4096 }
     /// The size of the writes that one turn proposes or forwards, unless a single one is larger. The least takes 44 ms at
     /// 3 Mbit/s.
     static let roundBytes = (16 << 10)...batchBytes

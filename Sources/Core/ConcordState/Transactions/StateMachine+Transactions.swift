@@ -25,7 +25,8 @@ extension StateMachine {
                 }
             }
             if hasWritten {
-                tree.coalesceChanges(since: original, change(.client, wallMilliseconds: command.wallMilliseconds))
+                try tree.coalesceChanges(
+                    since: original, settings, change(.client, wallMilliseconds: command.wallMilliseconds))
                 revision = revision.next
             }
             var reader = TransactionReader(

@@ -2,7 +2,9 @@ import ConcordModel
 
 extension Tree {
     /// Reduces the changes since `original` to one event per path, which leads directly to the path's final state.
-    mutating func coalesceChanges(since original: Tree, _ change: ChangeContext) {
+    mutating func coalesceChanges(since original: Tree, _ settings: ReplicatedSettings, _ change: ChangeContext)
+        throws(RefusalError)
+    {
         let numbers = original.history.next..<history.next
         let hasRepeats = numbers.contains { number in numbers.contains(history.events.read(number) { $0.previousOfKey })
         }
@@ -29,6 +31,17 @@ extension Tree {
         for key in keys + keys.compactMap(\.parent) where sequence(of: key) != target.sequence(of: key) {
             setSequence(target.sequence(of: key), of: key)
         }
+        // A node that was deleted and created again has kept its attributes, for which no step has asked for room.
+        guard change.hasShares else { return }
+        try target.checkQuotas(keys.map { growth(of: $0, since: target) }, change)
+        try change.checkStateSize(added: bytes, removed: target.bytes, settings)
+    }
+
+    private func growth(of key: Key, since old: Tree) -> NodeGrowth {
+        var growth = NodeGrowth(
+            key, from: old.nodes.record(key.bytes)?.body.bytes.count, to: nodes.record(key.bytes)?.body.bytes.count)
+        growth.isPaced = false
+        return growth
     }
 
     /// Returns the last number used for a sequential child of `parent`; 0 if there was none.

@@ -22,8 +22,10 @@ extension ClusterModel {
                 throw error.adding(["index": index])
             }
         }
-        if results.contains(where: { $0 != nil }) {
+        if let last = results.lastIndex(where: { $0 != nil }) {
             keepNetEffect(since: original)
+            // A node that was deleted and created again has kept its attributes.
+            guard featureLevel < 6 || keepsBudgets(since: original) else { throw .problem("no_space", ["index": last]) }
             commit()
         }
         try checkSize(ofReadsIn: steps)

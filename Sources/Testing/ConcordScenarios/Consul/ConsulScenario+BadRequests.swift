@@ -98,6 +98,9 @@ extension ConsulScenario {
         with a body|"HTTP":"http://h","Body":"x"
         other methods|"HTTP":"http://h","Method":"POST"
         Invalid check: tcp|"TCP":"h","Interval":"1s"
+        TCPUseTLS|"TCP":"h:1","Interval":"1s","TCPUseTLS":true
+        DisableRedirects|"HTTP":"http://h","Interval":"1s","DisableRedirects":true
+        FailuresBeforeWarning|"TCP":"h:1","Interval":"1s","FailuresBeforeWarning":1,"FailuresBeforeCritical":2
         Invalid check|"TCP":"h:1"
         Invalid check|"TCP":"h:1","Interval":"1s","TTL":"1s"
         """#)

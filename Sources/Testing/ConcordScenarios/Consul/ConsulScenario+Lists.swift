@@ -259,6 +259,25 @@ extension ConsulScenario {
         }
     }
 
+    func readAgentHealth() throws {
+        try begin()
+        let codes = [("critical", 503), ("warning", 429), ("passing", 200)]
+        for _ in 0..<20 {
+            try changeCatalog()
+            let machine = model.catalog.node(node)
+            let listings = model.catalog.services(on: node).map { Listing(machine: machine, service: $0) }
+            guard !listings.isEmpty, case let (service, isByID) = (random.draw(from: listings).service, chance(30))
+            else { continue }
+            let chosen = listings.filter { isByID ? $0.service.id == service.id : $0.service.name == service.name }
+            let statuses = (machine.checks + chosen.flatMap(\.checks)).map(\.check.status)
+            let (worst, code) = codes.first { statuses.contains($0.0) } ?? codes[2]
+            let route = "GET agent/health/service/" + (isByID ? "id/" : "name/")
+            try call(Request(route, isByID ? service.id : service.name, query: ["format=text"])) { _ in
+                Answer(code, worst, type: Answer.text).at(model.index)
+            }
+        }
+    }
+
     /// Each address has an id of its own.
     func learnNodeIDs() throws {
         for next in ConsulScenario.addresses.suffix(4) {

@@ -95,15 +95,33 @@ final class ConsulScenario: Scenario {
         self.random = random
     }
 
-    var episodes: [Episode] { [Episode("drawn calls get the answers, audit lines and metrics of Consul's model", run)] }
+    var episodes: [Episode] {
+        [
+            Episode("drawn calls get the answers, audit lines and metrics of Consul's model", runSteps),
+            Episode("an undo reaches readers and blocked queries, and a quota names itself") {
+                try ConsulScenario(seed: self.random.next()).undoKeys()
+            },
+            Episode("the health of a service on its node is the worst of its checks") {
+                try ConsulScenario(seed: self.random.next()).readAgentHealth()
+            },
+        ]
+    }
 
     func run() throws {
+        for episode in episodes { try naming(episode, episode.run) }
+    }
+
+    func begin() throws {
         try cluster.form()
         gateway.isAuditing = includes(85)
         model.index = cluster.state.revision.rawValue + 1
         model.catalog.datacenter = settings.datacenter
         model.catalog.members = (0..<cluster.membersCount).map { "m\($0)" }
         try learnNodeIDs()
+    }
+
+    private func runSteps() throws {
+        try begin()
         let tokensStep = random.draw(from: [1, 60, 120, .max, .max])
         while stepsCount < ConsulScenario.stepsMax {
             stepsCount += 1

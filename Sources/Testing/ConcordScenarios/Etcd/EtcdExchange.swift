@@ -84,7 +84,13 @@ final class EtcdExchange {
             response.headers.first("content-type"), response.headers.first("cache-control"),
             response.headers.first("x-content-type-options"),
         ]
-        if isFirst, fixed != ["application/json", "no-store", "nosniff"].map({ ArraySlice($0.utf8) }) {
+        let isText = route.name.hasPrefix("/livez") || route.name.hasPrefix("/readyz")
+        if isFirst,
+            fixed
+                != [isText ? "text/plain; charset=utf-8" : "application/json", "no-store", "nosniff"].map({
+                    ArraySlice($0.utf8)
+                })
+        {
             flaw = "a header is missing"
         }
         bytes.append(body)

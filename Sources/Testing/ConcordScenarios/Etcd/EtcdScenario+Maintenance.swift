@@ -104,12 +104,17 @@ extension EtcdScenario {
         let (target, status, body) = random.draw(from: [
             ("/version", 200, #"{"etcdserver":"3.5.99","etcdcluster":"3.5.0"}"#),
             ("/health?exclude=NOSPACE&serializable=true", 200, healthy),
+            ("/livez?verbose", 200, "[+]serializable_read ok\nok\n"), ("/livez/linearizable_read", 404, "404 page"),
+            ("/readyz?exclude=data_corruption&exclude=linearizable_read", 200, "ok\n"),
+            ("/readyz/linearizable_read", isServing ? 200 : 503, isServing ? "ok\n" : "[-]linearizable_read failed"),
             ("/health?serializable=true", full == nil ? 200 : 503, full ?? healthy),
             ("/health", isServing && full == nil ? 200 : 503, full ?? (isServing ? healthy : ill)),
         ])
         let isHead = chance(30)
         let page = try fetch(isHead ? "HEAD" : "GET", target, status: status)
-        try require(page == (isHead ? [] : Array(body.utf8)), "\(target) has \(String(decoding: page, as: UTF8.self))")
+        // The reason of a failed check is prose.
+        let shown = status == 200 || body.hasPrefix("{") ? page : Array(page.prefix(body.utf8.count))
+        try require(shown == (isHead ? [] : Array(body.utf8)), "\(target) has \(String(decoding: page, as: UTF8.self))")
     }
 
     // MARK: Alarms
@@ -195,6 +200,19 @@ extension EtcdScenario {
             let refused: [EtcdRoute] = [.keys("Range"), .keys("Put"), .lease("Grant"), .election("Resign"), .watch]
             try call(random.draw(from: refused)) { _ in throw EtcdStatus(own: 14) }
         } while isUnderWay
+    }
+
+    /// A step within the limit gets as far as the log, which has no import under way.
+    func meetImportedRevisions() throws {
+        let (revision, field) = (1 << 48 + random.below(2), random.below(3))
+        let entry = EtcdKeyValue(
+            key: [1], value: [], created: 1, modified: field == 0 ? revision : 1, version: field == 1 ? revision : 1,
+            lease: 0)
+        let request = WireMessage().with(3, "kvs[]", [WireMessage(entry)])
+        try call(.importStep, request.with(5, "final_revision", unsigned: field == 2 ? revision : 0)) { exchange in
+            guard revision == 1 << 48 else { throw EtcdStatus(own: 3) }
+            return try logged(exchange) { throw EtcdStatus(own: 9) }
+        }
     }
 
     private func drawImport(upTo last: UInt64) -> EtcdImport {

@@ -86,7 +86,7 @@ final class EtcdScenario: Scenario {
 
     /// A seed mixes all kinds of steps. A test draws from a few kinds, so that one short run meets their rules.
     var episodes: [Episode] {
-        limitEpisodes + [
+        limitEpisodes + operatorEpisodes + [
             Episode("drawn calls get the answers, audit lines and metrics of etcd's model", runSteps),
             Episode("locks and elections pass on in order, and observers see every leader") {
                 try self.focus(on: [EtcdScenario.useClaims, EtcdScenario.useClaims, EtcdScenario.useLeases])
@@ -109,6 +109,21 @@ final class EtcdScenario: Scenario {
         ]
     }
 
+    private var operatorEpisodes: [Episode] {
+        [
+            Episode("an undo reaches readers and watches as a transaction does, and a quota names itself") {
+                try self.focus(
+                    on: [
+                        EtcdScenario.useKeys, EtcdScenario.useKeys, EtcdScenario.useLeases, EtcdScenario.useWatches,
+                        EtcdScenario.undo, EtcdScenario.meetPrefixQuota,
+                    ], count: 40)
+            },
+            Episode("an import takes revisions up to 2⁴⁸") {
+                try self.focus(on: [EtcdScenario.meetImportedRevisions], count: 2)
+            },
+        ]
+    }
+
     private func focus(on kinds: [(EtcdScenario) -> () throws -> Void], count: Int = 200) throws {
         let scenario = EtcdScenario(seed: seed, random, EtcdBudgets(), membersCount: 3, hurryPercent: 0)
         scenario.paths = paths
@@ -125,6 +140,7 @@ final class EtcdScenario: Scenario {
         // The rest of each 30 seeds have no episode, because some are costly.
         if let episode = limitEpisodes.dropFirst(Int(seed % 30)).first { try naming(episode, episode.run) }
         try runSteps()
+        for episode in operatorEpisodes { try naming(episode, episode.run) }
     }
 
     private func runSteps() throws {

@@ -35,6 +35,7 @@ extension HTTPScenario {
             Episode("the writers of requests and metrics escape control characters", writeAsClient),
             Episode("after malformed input, the parser holds and reads nothing", parseMalformed),
             Episode("a read refuses the conditions of a write, and a raw one has only the value", readVariants),
+            Episode(also: "etcd's and Consul's keys are undone, listed, counted and limited by name", nameFlatKeys),
             Episode("a cursor belongs to one listing, and waits for its revision", followCursors),
             Episode("the tag of a service changes with its instances", tagServices),
             Episode("a replayed write says that compacted values are omitted", replayCompacted),

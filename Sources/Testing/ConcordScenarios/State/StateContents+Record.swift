@@ -7,7 +7,7 @@ extension StateContents {
         case globals = 1
         case node, directory, event, origin, client, outcome, lease, lock, waiter, pathGuard, topic, message, deadline
         case role = 16
-        case token, etcd
+        case token, etcd, room, quota, charge
 
         /// The fields in docs/formats.md, each as `name:size:flag`, where the flag says whether it is present. The size
         /// is 8 unless given; `t` is a text after its length, `a` attributes, `s` settings, and `r` the rest.
@@ -21,10 +21,12 @@ extension StateContents {
                     + "siblings:8:8 childRevision:8:2 childVersion:8:2 children:8:2 key:t value:t:16 lease:8:32 "
                     + "attributes:a:64"
             case .origin: "key:16 boot done open"
-            case .client: "key:16 done seen queued open"
-            case .outcome: "verdict:1 setting:2 revision flags:1 number:8:1 low high stored key:t count:4:4 steps:r"
+            case .client: "key:16 done seen queued open:7 hasAccount:1 account:r"
+            case .outcome:
+                "verdict:1 setting:2 revision flags:1 number:8:1 low high stored account:8:8 key:t count:4:4 steps:r"
             case .lease:
-                "id ttl changed flags:1 owner:t:2 process:t:8 attachment:8:4 password:32:4 writer:t:16 etcd:r"
+                "id ttl changed flags:1 deadline:8:32 owner:t:2 process:t:8 attachment:8:4 password:32:4 writer:t:16 "
+                    + "etcd:r"
             case .lock: "flags:1 key:t lease token changed value:t:1 granted:8:2"
             case .waiter: "flags:1 key:t position lease deadline value:t:1"
             case .pathGuard: "key:t lock:t"
@@ -33,6 +35,9 @@ extension StateContents {
             case .deadline: "deadline key:t"
             case .role, .token: "rest:r"
             case .etcd: "compacted evicted granted importing:1 count:4 alarms:r"
+            case .room: "memory disk least"
+            case .quota: "key:t bytes keys pace written at"
+            case .charge: "pool:1 name:16 account amount"
             }
         }
     }
@@ -44,11 +49,18 @@ extension StateContents {
                 (kind, kind.layout.split(separator: " ").map { $0.split(separator: ":").map(String.init) })
             })
 
+        private static let condensingKey = (0..<130 as Range<UInt64>).map { number in
+            var stream = SipHashStream()
+            stream.add(number)
+            return UInt64(truncatingIfNeeded: stream.finish())
+        }
+
         let kind: Kind
         let bytes: [UInt8]
         private var fields: [String: (range: Range<Int>, size: String)] = [:]
 
         private(set) lazy var key = Key(text("key") ?? [])
+        private(set) lazy var name = StateContents.name(of: key)
         private(set) lazy var lease = has("lease") ? LeaseID(self["lease"]) : nil
         private(set) lazy var isDeletion = kind == .event && self["flags"] & 2 != 0
         private(set) lazy var countedBytes = computedBytes
@@ -90,6 +102,13 @@ extension StateContents {
         func text(_ name: String) -> [UInt8]? { fields[name].map { Array(bytes[$0.range]) } }
         private func size(_ name: String) -> Int { fields[name]?.range.count ?? 0 }
 
+        /// The size of a node's version, or of the one that an event has replaced.
+        var bodyBytes: Int {
+            size("key") + size("value") + size("lease") + size("attributes") + (has("attributes") ? 2 : 0)
+        }
+
+        var isCondensed: Bool { self["flags"] & (kind == .node ? 16 : 128) != 0 }
+
         /// Returns the record's bytes with another number in a field. A text becomes that many bytes.
         func bytes(with name: String, _ number: UInt64) -> [UInt8] {
             guard let (range, size) = fields[name] else { return bytes }
@@ -102,7 +121,7 @@ extension StateContents {
         private var computedBytes: Int {
             let contents = size("key") + size("value") + size("attributes")
             switch kind {
-            case .node: return 64 + contents + size("lease") + (has("attributes") ? 2 : 0)
+            case .node: return 64 + bodyBytes
             case .event, .message: return 160 + contents
             case .lease, .topic: return 256 + contents + size("process")
             case .lock, .pathGuard: return 192 + contents + size("lock")
@@ -110,7 +129,8 @@ extension StateContents {
             case .client: return 128
             case .outcome where key.bytes.first == UInt8(ascii: "c"): return 128 + 16 * Int(self["count"])
             case .outcome where key.bytes.first == UInt8(ascii: "k"): return 127 + contents + 16 * Int(self["count"])
-            case .globals, .directory, .origin, .outcome, .deadline, .role, .token, .etcd: return 0
+            case .globals, .directory, .origin, .outcome, .deadline, .role, .token, .etcd, .room, .quota, .charge:
+                return 0
             }
         }
 
@@ -141,11 +161,14 @@ extension StateContents {
                 let modified = self[kind == .node ? "modified" : "previous"]
                 let version = self["version"] - (kind == .event && !isDeletion ? 1 : 0)
                 let tag = 1 | isCounted << 8 | hasValue << 9 | hasLease << 10
-                let texts = [key.bytes, text("value") ?? [], text("attributes")]
-                return stream(tag, "lease created", [modified, version], texts).finish()
+                var stream = stream(
+                    tag | (isCondensed ? 1 << 11 : 0), "lease created", [modified, version], [key.bytes])
+                let value = isCondensed ? condense(text("value") ?? [], into: &stream) : text("value") ?? []
+                for case let text? in [value, text("attributes")] { stream.add(text, from: 0, count: text.count) }
+                return stream.finish()
             case .directory: return stream(2, "childRevision childVersion children sequence key").finish()
             case .origin: return stream(6, "boot done open key").finish()
-            case .client: return stream(5, "done seen queued open key").finish()
+            case .client: return stream(5, "done seen queued open key account").finish()
             case .outcome:
                 var reader = ByteReader(text("steps") ?? [])
                 var words: [UInt64] = []
@@ -153,10 +176,10 @@ extension StateContents {
                     words += [UInt64(head), head >> 24 == 0 ? 0 : (try? reader.readUInt64()) ?? 0]
                 }
                 let tag = 4 | self["verdict"] << 8 | (flags & 3) << 16 | self["setting"] << 32
-                return stream(tag, "revision number= low high stored key", words).finish()
+                return stream(tag, "revision number= low high stored key account", words).finish()
             case .lease:
-                let tag = 9 | (flags & 1) << 8 | (flags & 8) << 6
-                return stream(tag, "id ttl changed etcd owner process attachment password writer").finish()
+                let tag = 9 | (flags & 1) << 8 | (flags & 8) << 6 | (flags & 32) << 5
+                return stream(tag, "id ttl changed deadline etcd owner process attachment password writer").finish()
             case .lock: return stream(10 | flags << 8, "lease token changed granted key value").finish()
             case .waiter:
                 let name = Array(bigEndian(UInt64(key.count))[6...]) + key.bytes + bigEndian(self["position"])
@@ -169,13 +192,32 @@ extension StateContents {
                 let name = key.bytes + [0] + bigEndian(self["offset"])
                 return stream(14, "revision clock", [], [name, text("value")]).finish()
             case .deadline: return stream(15, "deadline key").finish()
-            case .role, .token: return SipHash128.hash(bytes)
+            case .role, .token, .charge: return SipHash128.hash(bytes)
+            case .room: return stream(19, "memory disk least").finish()
+            case .quota: return stream(20, "bytes keys pace written at key").finish()
             case .etcd:
                 var reader = ByteReader(text("alarms") ?? [])
                 var words = [self["compacted"] &- 1, self["evicted"], self["granted"]]
                 while let member = try? reader.readUInt64() { words.append(member) }
                 return stream(16 | self["importing"] << 8, "", words).finish()
             }
+        }
+
+        /// Adds the length and the sums of a condensed value, and returns its remaining bytes.
+        private func condense(_ value: [UInt8], into stream: inout SipHashStream) -> [UInt8] {
+            let (reader, key, end) = (ByteReader(value), Record.condensingKey, value.count / 16 * 16)
+            stream.add(UInt64(value.count))
+            for block in stride(from: 0, to: end, by: 1024) {
+                for shift in [0, 2] {
+                    func factor(_ word: Int) -> UInt128 {
+                        let number: UInt64 = reader.integer(at: block + 8 * word)
+                        return UInt128(number &+ key[word + shift])
+                    }
+                    let pairs = 0..<min(end - block, 1024) / 16
+                    stream.add(pairs.reduce(UInt128.zero) { $0 &+ factor(2 * $1) * factor(2 * $1 + 1) })
+                }
+            }
+            return Array(value[end...])
         }
 
         /// An absent field is left out, unless `=` after its name makes it count as 0.

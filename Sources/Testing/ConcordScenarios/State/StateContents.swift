@@ -6,7 +6,7 @@ import ConcordState
 /// All that a state holds, read from its image as docs/formats.md describes it.
 struct StateContents {
     private(set) var records: [Record] = []
-    private var tables = [[Record]](repeating: [], count: Int(Kind.etcd.rawValue) + 1)
+    private var tables = [[Record]](repeating: [], count: Int(Kind.charge.rawValue) + 1)
 
     init(_ state: StateMachine, parsed: inout [UInt128: Record]) throws {
         var writer = StateImageWriter(state)
@@ -39,7 +39,7 @@ struct StateContents {
     }
 
     /// Each event with the record that holds the version it wrote, which is the key's next event or its node.
-    private var successors: [(event: Record, written: Record?)] {
+    var successors: [(event: Record, written: Record?)] {
         var latest: [Key: Record] = [:]
         for node in self[.node] { latest[node.key] = node }
         return self[.event].reversed().map { event in

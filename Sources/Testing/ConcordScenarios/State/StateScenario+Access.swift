@@ -4,11 +4,11 @@ import ConcordState
 
 // The rules for tokens and roles, and the rights that depend on the state.
 extension StateScenario {
-    private func initialize(_ id: String, _ start: AccessOperation.Start) -> Operation {
+    func initialize(_ id: String, _ start: AccessOperation.Start) -> Operation {
         .access(.initialize(id: bytes(id), digest: filler(32), start))
     }
 
-    private func createToken(_ id: String, role: [UInt8], ttl: UInt64 = 0) -> Operation {
+    func createToken(_ id: String, role: [UInt8], ttl: UInt64 = 0) -> Operation {
         let settings = TokenSettings(roles: [role], ttlMilliseconds: ttl)
         return .access(.createToken(id: bytes(id), .digest(filler(32)), settings))
     }
@@ -49,6 +49,56 @@ extension StateScenario {
         try expect(state.access.token(named: root)?.password, nil, "the password of a rotated token")
         try must(.etcd(.access(.disable)))
         try require(!state.isAccessEnabled, "access control stays on")
+    }
+
+    /// Ranges begin and end at multiples of 4, so that those of different roles often touch.
+    func checkEtcdRights() throws {
+        try must(.raiseFeatureLevel(ModelLimits.featureLevel))
+        let leased = [UInt8(1 + below(15)), UInt8(16 + below(15))]
+        try must(.etcd(.grant(id: 7, seconds: 5)))
+        for key in leased { try must(etcd(.put(EtcdPut([key], [], lease: 7)))) }
+        try must(initialize("first", .closed))
+        let roles: [[UInt8]] = [[1], [2], [3]]
+        for role in roles { try must(.access(.setRole(AccessRole(name: role, rights: [])))) }
+        try must(.access(.createToken(id: [9], .digest(filler(32)), TokenSettings(roles: roles))))
+        for _ in 0..<6 {
+            var (readable, writable) = (Set<UInt8>(), Set<UInt8>())
+            for role in roles {
+                let rights = (0..<2).map { _ in
+                    let first = UInt8(4 * below(8))
+                    let end = first + UInt8(4 + 4 * below(4))
+                    var right = Right(draw([.read, .write]), etcd: EtcdRange([first], end: [end]))
+                    right.isWriteOnly = right.level == .write && chance(30)
+                    if !right.isWriteOnly { readable.formUnion(first..<end) }
+                    if right.level == .write { writable.formUnion(first..<end) }
+                    return right
+                }
+                try must(.access(.setRole(AccessRole(name: role, rights: rights))))
+            }
+            let harmless = readable.min().map { EtcdTransaction.Step.read(EtcdRead(EtcdRange([$0]))) }
+            for _ in 0..<8 {
+                let (key, returnsPrevious, lease) = (UInt8(below(36)), chance(30), draw([0, 0, 7] as [Int64]))
+                let keys = key..<key + UInt8(1 + below(12))
+                let range = EtcdRange([key], end: [keys.upperBound])
+                var write = EtcdPut([key], [], lease: lease)
+                write.returnsPrevious = returnsPrevious
+                let mayPut = writable.isSuperset(of: [key] + (lease == 0 ? [] : leased))
+                let cases: [(EtcdTransaction.Step, Bool)] = [
+                    (.read(EtcdRead(range)), readable.isSuperset(of: keys)),
+                    (.put(write), mayPut && (!returnsPrevious || readable.contains(key))),
+                    (
+                        .delete(range, returnsPrevious: returnsPrevious),
+                        writable.isSuperset(of: keys) && (!returnsPrevious || readable.isSuperset(of: keys))
+                    ),
+                ]
+                let (step, isAllowed) = draw(cases)
+                let before = harmless.map { Array(repeating: $0, count: draw([0, 127, 140])) } ?? []
+                let operation = Operation.etcd(.transaction(EtcdTransaction(then: before, else: [step])))
+                let denial = state.denial(
+                    of: operation, tokens: [], to: Principal(token: [9], digest: filler(32)), clock: 0)
+                try expect(denial == nil, isAllowed, "\(step) after \(before.count) reads, with \(writable.sorted())")
+            }
+        }
     }
 
     /// A ZooKeeper session ends with the token that last wrote in it, and with no other.

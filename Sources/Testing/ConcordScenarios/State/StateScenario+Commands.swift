@@ -23,6 +23,7 @@ extension StateScenario {
             try checkForgeries()
             try checkScrubs()
         }
+        try expect(state.withoutHistory.stateHash, state.stateHash, "the hash of a backup below level 5")
     }
 
     func contents() throws -> StateContents { try StateContents(state, parsed: &parsed) }
@@ -45,7 +46,8 @@ extension StateScenario {
         begin("\(command)")
         let (original, before) = (state, pasts[pasts.count - 1])
         let clock = state.clock + random.below(600)
-        try checkQuotas(command.operation)
+        let hasCapacity = state.featureLevel >= CapacityLimits.featureLevel
+        if hasCapacity { try checkAdmission(of: command.operation) } else { try checkQuotas(command.operation) }
         let outcome = applyEntry(command, to: &state, clock: clock)
         try expect(applyEntry(command, to: &twin, clock: clock), outcome, "the outcome in a loaded state")
         try expect(twin.summarize(), state.summary, "the summary of a loaded state")
@@ -63,11 +65,15 @@ extension StateScenario {
         } else {
             try checkEviction(from: before, to: after, mark: original.historyMark)
         }
+        if hasCapacity { try checkCapacity(from: before, to: after, by: isIgnored ? nil : command.operation) }
+        if case .undo(let undo) = command.operation { try check(undo, outcome, from: before, to: after) }
         try checkNotices(from: before, to: after, of: isIgnored ? nil : command.operation)
         let hidden = [original, state].map {
             Set($0.leaseTTLs(from: LeaseID(0), limit: .max).map(\.lease).filter(\.isHidden))
         }
-        try expect(Set(state.takeChangedHiddenLeases()), hidden[0].symmetricDifference(hidden[1]), "the hidden leases")
+        // The leader is also told of a machine's lease.
+        let changed = Set(state.takeChangedHiddenLeases().filter(\.isHidden))
+        try expect(changed, hidden[0].symmetricDifference(hidden[1]), "the hidden leases")
 
         var pending = PendingLeaseChanges()
         _ = pending.add(command.operation, pendingOn: original)
@@ -142,7 +148,13 @@ extension StateScenario {
         let evicted = before[.event].filter { $0["revision"] < kept }
         let last = evicted.last?["revision"]
         let lastSize = evicted.filter { $0["revision"] == last }.reduce(0) { $0 + $1.countedBytes }
-        if let last { try require(size + lastSize > bytesMax || end - last > revisionsMax, "\(last) left too soon") }
+        // The history is cut before old retry records and emptied containers give their room back.
+        let expired = (before[.client] + before[.outcome]).filter { old in
+            !after[.room].isEmpty && !after[old.kind].contains { $0 === old }
+        }
+        let hasRemoved = !after[.room].isEmpty && after.revision > before.revision + 1
+        let least = hasRemoved ? 0 : expired.reduce(bytesMax) { $0 - $1.countedBytes }
+        if let last { try require(size + lastSize > least || end - last > revisionsMax, "\(last) left too soon") }
         let lowest = last.map { $0 + 1 } ?? before.floor
         try require(floor >= lowest && floor <= max(lowest, end - min(end, revisionsMax)), "the floor is \(floor)")
         let added = size - before.bytes(.event) + evicted.reduce(0) { $0 + $1.countedBytes }
@@ -202,13 +214,13 @@ extension StateScenario {
         }
     }
 
-    private func restoreAsNewCluster() throws {
+    func restoreAsNewCluster() throws {
         begin("a new cluster")
         let (before, revision) = (try contents(), state.revision.rawValue + 1000)
         let former = state.members.members.map(\.id)
         state.resetForNewCluster(revision: Revision(revision), epoch: Epoch(9), members: [member(4)])
         let after = try contents()
-        for kind in [StateContents.Kind.node, .directory, .client, .lock, .message, .role, .token] {
+        for kind in [StateContents.Kind.node, .directory, .client, .lock, .message, .role, .token, .quota] {
             try require(before[kind].elementsEqual(after[kind], by: ===), "a new cluster has another \(kind)")
         }
         let found = [
@@ -216,9 +228,12 @@ extension StateScenario {
         ]
         try expect(found, [revision, revision + 1, 9, revision], "the globals")
         try require(after[.event].isEmpty && after[.origin].isEmpty, "a new cluster has events or origins")
+        // Without the old members' room, nobody is in the reserve.
+        let charges = before[.charge].filter { $0["pool"] < 14 }.map(\.bytes)
+        try require(after[.room].isEmpty && after[.charge].map(\.bytes) == charges, "the room or the charges")
         try require(state.members.former == former && state.members.change == nil, "the members are \(state.members)")
         try expect(
-            after[.lease].map { [$0["id"], $0["ttl"], $0["flags"] & 1] },
+            after[.lease].map { [$0["id"], $0["ttl"], $0["flags"] & 33] },
             before[.lease].map { [$0["id"], $0["ttl"] == 1 << 42 ? 60_000 : $0["ttl"], 0] }, "the leases")
         let names = before[.topic].isEmpty ? [] : [Key.root] + before[.topic].map(\.key)
         try expect(after[.topic].map(\.key), names, "the topics")

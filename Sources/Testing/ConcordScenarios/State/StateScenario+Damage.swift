@@ -7,7 +7,9 @@ import ConcordState
 extension StateScenario {
     private typealias Record = StateContents.Record
 
-    func load(_ pieces: [[UInt8]], featureLevelMax: UInt16 = 4) -> Result<StateMachine, StateImageError> {
+    func load(_ pieces: [[UInt8]], featureLevelMax: UInt16 = ModelLimits.featureLevel)
+        -> Result<StateMachine, StateImageError>
+    {
         var reader = StateImageReader(featureLevelMax: featureLevelMax)
         do throws(StateImageError) {
             for piece in pieces { try reader.read(piece) }
@@ -143,7 +145,7 @@ extension StateScenario {
         case .topic: all[.message].contains { $0.key == record.key }
         case .role: all[.token].contains { $0.bytes.firstRange(of: record.bytes[1..<10]) != nil }
         case .etcd: all[.lease].contains { $0.has("etcd") }
-        case .globals, .event, .waiter, .pathGuard, .message, .deadline, .token: false
+        case .globals, .event, .waiter, .pathGuard, .message, .deadline, .token, .room, .quota, .charge: false
         }
     }
 
@@ -169,6 +171,7 @@ extension StateScenario {
             (.globals, "epoch", most), (.directory, "sequence", 1 << 63 - 1), (.topic, "next", next + 1),
             (.lease, "ttl", 86_400_000), (.etcd, "compacted", max(next, 2) + 1), (.etcd, "granted", 1 << 61 - 1),
         ]
+        func condensed(_ event: Record) -> UInt64? { event.bodyBytes < 512 ? event["flags"] | 128 : nil }
         func isLast(_ event: Record) -> Bool { all[.event].last { $0.key == event.key } === event }
         func isFirst(_ event: Record) -> Bool { all[.event].first { $0.key == event.key } === event }
         let related: [(StateContents.Kind, String, (Record) -> UInt64?)] = [
@@ -181,9 +184,9 @@ extension StateScenario {
             (.event, "version", { isFirst($0) && $0.isDeletion ? nil : $0["version"] + 1 }),
             (.event, "created", { isFirst($0) && $0.isDeletion ? nil : $0["created"] + 1 }),
             (.event, "previous", { isFirst($0) || $0["flags"] & 1 > 0 ? nil : $0["previous"] + 1 }),
-            (.event, "flags", { isLast($0) && !$0.isDeletion ? $0["flags"] ^ 4 : $0["flags"] | 128 }),
+            (.event, "flags", { isLast($0) && !$0.isDeletion ? $0["flags"] ^ 4 : condensed($0) }),
             (.origin, "open", { $0["open"] + 1 }), (.client, "open", { $0["open"] + 1 }),
-            (.client, "queued", { $0["seen"] + 1 }), (.outcome, "flags", { $0["flags"] | 8 }),
+            (.client, "queued", { $0["seen"] + 1 }), (.outcome, "flags", { $0.has("account") ? nil : $0["flags"] | 8 }),
             (.outcome, "low", { $0.key.bytes.first == UInt8(ascii: "o") ? 1 : nil }),
             (.lock, "token", { $0["changed"] + 1 }), (.topic, "start", { $0["next"] + 1 }),
             (.waiter, "lease", { waiter in all[.lock].first { $0.key == waiter.key }?["lease"] }),

@@ -28,6 +28,7 @@ extension StateScenario {
 
     private func drawOperation() -> Operation {
         if state.featureLevel < 3, chance(70) { return drawWrite() }
+        if state.featureLevel >= CapacityLimits.featureLevel, chance(60) { return drawLimitedOperation() }
         let (lock, topic) = (draw(["/l", "/l", "/l/m"]), path(draw(["/q", "/q", "/q/r"])))
         switch below(50) {
         case 0..<12: return drawWrite()
@@ -64,12 +65,12 @@ extension StateScenario {
 
     private func drawValue() -> [UInt8]? { chance(20) ? nil : filler(below(8)) }
 
-    private func drawLease() -> LeaseID {
+    func drawLease() -> LeaseID {
         let leases = state.leaseTTLs.map(\.lease).filter { !$0.isEtcd }
         return leases.isEmpty ? LeaseID(1) : draw(leases.suffix(4))
     }
 
-    private func drawWrite(isStep: Bool = false) -> Operation {
+    func drawWrite(isStep: Bool = false) -> Operation {
         let key = draw(StateScenario.paths)
         let owners = [.permanent, .lease(drawLease()), lifetime(.container, draw([0, 900])), lifetime(.ttl, 3000)]
         let owner = chance(state.featureLevel < 3 ? 97 : 60) ? .unspecified : draw(owners)
@@ -86,7 +87,7 @@ extension StateScenario {
         }
     }
 
-    private func drawServiceOperation() -> Operation {
+    func drawServiceOperation() -> Operation {
         let name = instance(draw(["web", "db"]), draw(["1", "2"]))
         let lease = name.id == bytes("1") ? nil : drawLease()
         let status = draw(CheckStatus.allCases)
@@ -101,7 +102,7 @@ extension StateScenario {
         ])
     }
 
-    private func drawZooKeeperOperation() -> ZooKeeperOperation {
+    func drawZooKeeperOperation() -> ZooKeeperOperation {
         guard state.refusal(of: sessions.zooKeeper) == nil else {
             sessions.zooKeeper.session = LeaseID(state.revision.rawValue + 1)
             return .openSession(ttlMilliseconds: 4000, passwordDigest: filler(32))
@@ -145,7 +146,7 @@ extension StateScenario {
         ])
     }
 
-    private func drawConsulOperation() -> ConsulOperation {
+    func drawConsulOperation() -> ConsulOperation {
         let session = ConsulSessionID(lease: sessions.consul, secret: 5)
         guard state.leaseView(session.lease)?.isRenewable == true, session.lease != LeaseID(1) else {
             sessions.consul = LeaseID(state.revision.rawValue + 1)

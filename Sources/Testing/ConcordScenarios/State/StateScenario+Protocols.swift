@@ -41,6 +41,21 @@ extension StateScenario {
         try expect(state.historyFloor, next, "the floor after an import")
     }
 
+    func checkSortedValues() throws {
+        let common = filler(below(30))
+        let values = (0..<12).map { _ in common + (0..<below(10)).map { _ in draw([0, 0, 1, 255] as [UInt8]) } }
+        for (key, value) in values.enumerated() {
+            try must(etcd(.put(EtcdPut([1] + filler(key), value))))
+        }
+        var read = EtcdRead(EtcdRange(prefix: [1]))
+        read.target = .value
+        read.order = .ascending
+        guard case .transaction(_, let steps) = response(to: EtcdTransaction(then: [.read(read)])),
+            case .read(_, let found, _, _) = steps[0]
+        else { throw Violation("a sorted read has no result") }
+        try expect(found.map { Array($0.value) }, values.sorted { $0.lexicographicallyPrecedes($1) }, "the order")
+    }
+
     /// The comparisons of a transaction have 3 million steps, and its reads have as many again.
     func checkEtcdBudgets() throws {
         let (key, value) = (bytes("k"), filler(1 << 20))

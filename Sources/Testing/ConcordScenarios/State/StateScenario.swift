@@ -33,6 +33,9 @@ final class StateScenario: Scenario {
     var episodes: [Episode] {
         ruleEpisodes + limitEpisodes + [
             Episode("drawn commands leave a state that agrees with its image", runDrawnCommands)
+        ] + capacityEpisodes + [
+            Episode("a caller has etcd's keys of all its roles, however many it names", checkEtcdRights),
+            Episode("etcd's values are sorted by all their bytes", checkSortedValues),
         ]
     }
 

@@ -64,6 +64,10 @@ extension ZooKeeperEpisode {
         for call in [ZooKeeperCall.getData, .getACL, .getChildren2, .getAllChildrenNumber] {
             for path in ["/zookeeper", "/zookeeper/config"] { read(call, path, on: link) }
         }
+        try administer(.setQuota(of: "/q", keys: 1))
+        write([Write(.create, "/q"), Write(.create, "/q/a")], on: link, .overQuota, at: 1)
+        write(Write(.create, "/q"), on: link)
+        write(Write(.create, "/q/a"), on: link, .overQuota)
         // Clients of a full store can still connect and delete.
         try set(.stateBytesMax, 1)
         let late = try connect()

@@ -66,6 +66,8 @@ enum ZooKeeperCode: Int {
     case invalidACL = -114
     case authFailed = -115
     case reconfigDisabled = -123
+    /// Clients know it as QuotaExceeded.
+    case overQuota = -125
 }
 
 package struct ZooKeeperWrite {

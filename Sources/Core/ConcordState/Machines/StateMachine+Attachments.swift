@@ -78,8 +78,10 @@ extension StateMachine {
             guard hasOwners, let oldest = tree.silentMachines.oldest else { throw error }
             displaced = oldest
         }
+        // The record also holds the id of its lease, which only level 6 counts here.
+        let recordBytes = stored.key.count + stored.value.count + (hasOwners ? MemoryLayout<UInt64>.size : 0)
         try tree.checkCapacity(
-            nodes: isKnown ? 0 : 1, bytesAdded: stored.key.count + stored.value.count + Int(StateLimits.leaseBytes),
+            nodes: isKnown ? 0 : 1, bytesAdded: recordBytes + Int(StateLimits.leaseBytes),
             bytesRemoved: 0, reserve: .whole, settings, change)
         let lease = try tree.grantLease(ttlMilliseconds: stored.machine.ttlMilliseconds, owner: owner, settings, change)
         stored.lease = lease

@@ -15,8 +15,9 @@ extension StateScenario {
                 try require(!isRefused(write), "\(write) fails")
                 return state.stateBytes - before
             }
-            // A machine is let in without the 8 bytes that name its lease.
-            for excess in [0, write == attachMachine() ? 9 : 1] as [UInt64] {
+            // Below level 6, a machine is let in without the 8 bytes that name its lease.
+            let isLenient = state.featureLevel < CapacityLimits.sharesFeatureLevel && write == attachMachine()
+            for excess in [0, isLenient ? 9 : 1] as [UInt64] {
                 try aside {
                     try fill(to: limit + halves * limit / 32 - growth + excess, inRoom: limit / 5 * 8)
                     try expect(

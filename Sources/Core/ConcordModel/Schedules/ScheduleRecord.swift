@@ -52,6 +52,8 @@ package struct ScheduleLedger: Equatable, Sendable {
     package var since: Int64 = -1
     /// Every run for a later time is among the kept ones.
     package var horizon: Int64
+    /// The same by name, since other zone files give an occurrence another time.
+    package var horizonName: Int64?
     /// The name of the latest occurrence that has had a run, unless the zone has changed since.
     package var reachedName: Int64?
     /// The period of the latest run, if a calendar has replaced the periods since.

@@ -91,7 +91,8 @@ extension ScheduleLedger {
         writer.write(previous != nil)
         previous?.encode(into: &writer)
         writer.write(time: changedAt)
-        writer.write(isReverted)
+        writer.write(UInt8((isReverted ? 1 : 0) | (horizonName == nil ? 0 : 2)))
+        if let horizonName { writer.write(time: horizonName) }
         writer.write(optional: conflictAt)
     }
 
@@ -108,7 +109,10 @@ extension ScheduleLedger {
         }
         if try reader.readBool() { previous = try Timetable(decoding: &reader) }
         changedAt = try reader.readTime()
-        isReverted = try reader.readBool()
+        let flags = try reader.readUInt8()
+        guard flags <= 3 else { throw .invalid }
+        isReverted = flags & 1 != 0
+        if flags & 2 != 0 { horizonName = try reader.readTime(within: ScheduleLimits.timeMax) }
         conflictAt = try reader.readOptionalTime()
     }
 }

@@ -16,6 +16,8 @@ extension ScheduleRecord {
         ledger.isReverted = isConflict && !ledger.isReverted
         ledger.conflictAt = isConflict ? now : nil
         ledger.previous = timetable
+        // The old timetable's runs may have done the work of the new periods. For a calendar, `watch` sees to that.
+        if new.calendar == nil { ledger.horizon = max(ledger.horizon, reached) }
         if timetable.calendar.flatMap({ new.calendar?.hasZone(of: $0) }) != true { ledger.reachedName = nil }
         if case .periods(let schedule) = timetable, new.calendar != nil, let run = latestRun, run.name == nil {
             let period = schedule.period(containing: reached)
@@ -48,6 +50,7 @@ extension ScheduleRecord {
         ledger.since = time
         ledger.horizon = max(
             isFirst ? time : min(time, ledger.horizon), reached, (ledger.inherited?.upperBound ?? 0) - 1)
+        ledger.horizonName = ledger.reachedName
         self.ledger = ledger
     }
 
@@ -72,7 +75,7 @@ extension ScheduleRecord {
             // Runs that make up for earlier times must not push out a later one, which would close all times before it.
             let earliest = choosesRoom ? runs.indices.reversed().min { runs[$0].time < runs[$1].time } : nil
             let dropped = runs.remove(at: earliest ?? runs.count - 1)
-            if let horizon = ledger?.horizon { ledger?.horizon = max(horizon, dropped.time) }
+            ledger?.close(through: dropped)
         }
         runs.insert(run, at: 0)
     }
@@ -90,6 +93,15 @@ extension ScheduleRecord {
             throw RefusalError(NamedRunRule.hasRun)
         }
         guard time > openedLedger.horizon else { throw RefusalError(NamedRunRule.beforeRecords) }
+    }
+}
+
+extension ScheduleLedger {
+    /// Stops vouching for the times up to that of a run which is no longer kept.
+    fileprivate mutating func close(through run: ScheduledRun) {
+        // The name of an earlier calendar's run may be of another zone.
+        if let name = run.name, run.time > min(horizon, since) { horizonName = max(name, horizonName ?? name) }
+        horizon = max(horizon, run.time)
     }
 }
 

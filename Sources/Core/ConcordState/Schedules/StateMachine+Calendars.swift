@@ -23,8 +23,13 @@ private struct ExcerptEntry {
     /// Whether the latest run was for this occurrence, and has not succeeded.
     func mayRetry(in record: ScheduleRecord) -> Bool {
         guard record.succeeded != record.reached, !isNew(in: record) else { return false }
-        return occurrence.name == record.ledger?.reachedName || occurrence.time == record.reached
-            || record.ledger?.inherited != nil && record.isNew(next, previous: occurrence.time)
+        // By other zone files, that run's instant may belong to an earlier occurrence, which may have succeeded.
+        let name = record.ledger?.reachedName ?? -1
+        if occurrence.name == name || occurrence.time == record.reached && occurrence.name > name { return true }
+        // The failed run of a period stands for no occurrence that has had a success before it.
+        let successes = record.runs.filter { $0.result == .succeeded }.map(\.time) + [record.succeeded ?? -1]
+        return record.ledger?.inherited != nil && record.isNew(next, previous: occurrence.time)
+            && successes.allSatisfy { $0 < occurrence.time }
     }
 
     /// Counts the occurrences before this one that have had no success.
@@ -215,6 +220,9 @@ extension ScheduleRecord {
         try checkMakeUp(at: occurrence.time, retries: retries) {
             $0.name == occurrence.name || $0.periodStart == occurrence.time
         }
+        // Other zone files may put an occurrence among the kept runs although it lies before them, or is still to come.
+        guard occurrence.name > ledger?.horizonName ?? -1 else { throw RefusalError(NamedRunRule.beforeRecords) }
+        guard occurrence.name <= ledger?.reachedName ?? .max else { throw RefusalError(NamedRunRule.inFuture) }
     }
 
     fileprivate mutating func admit(

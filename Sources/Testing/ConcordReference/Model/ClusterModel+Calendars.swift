@@ -58,8 +58,12 @@ extension ScheduledJob {
 
     fileprivate func mayRetry(_ time: Int, in calendar: ModelCalendar) -> Bool {
         guard latestRun?.hasSucceeded == false, !isNew(time, in: calendar) else { return false }
+        let isDone = runs.indices.contains { index in
+            let counted = runs[index].isMakeUp ? [runs[index]] : runs[index...]
+            return runs[index].hasSucceeded && counted.contains { $0.time >= time }
+        }
         return time == reached || ModelCalendar.name(time) == reachedName
-            || inherited != nil && isNew(calendar.next(after: time), in: calendar)
+            || inherited != nil && !isDone && isNew(calendar.next(after: time), in: calendar)
     }
 }
 

@@ -71,7 +71,7 @@ struct ScheduledJob {
             let start = line.beginning(at: reached)
             inherited = min(start, run.startedAt - 60_000)..<start + line.length
         }
-        horizon = openedHorizon
+        horizon = new.cron == nil ? max(openedHorizon, reached) : openedHorizon
         let hasWarned = conflictAt.map { $0 / 3_600_000 } == now / 3_600_000
         isReverted = new == previous && !isReverted
         conflictAt = new == previous ? now : nil

@@ -8,4 +8,8 @@ import Testing
         #expect(result.problem == nil)
         #expect(result.judged.contains(rule))
     }
+
+    @Test func `made-up jobs start and are reported as a scan of the minutes predicts`() throws {
+        #expect(try JobTrial.run(seed: 1, jobsCount: 2) > 0)
+    }
 }

@@ -28,10 +28,14 @@ final class FleetCluster {
     private var connections: [ObjectIdentifier: Connection] = [:]
 
     /// - Parameter heartbeat: in milliseconds. The checks of the state keep their pace in heartbeats.
-    init(seed: UInt64, heartbeat: UInt64 = 200, electionTimeout timeout: UInt64 = 1000) throws {
+    /// - Parameter zones: those of each member, by its name.
+    init(
+        seed: UInt64, heartbeat: UInt64 = 200, electionTimeout timeout: UInt64 = 1000,
+        zones: [String: ZoneDatabase] = [:]
+    ) throws {
         random = SeededRandom(seed: seed)
         var secrets = SeededRandom(seed: random.next())
-        let environment = Gateway.Environment(
+        var environment = Gateway.Environment(
             nanoseconds: { 0 }, randomBytes: { count in (0..<count).map { _ in UInt8(secrets.below(256)) } })
         let names = ["a", "b", "c"]
         for name in names {
@@ -41,6 +45,7 @@ final class FleetCluster {
             start.stateChecks.reportMilliseconds = 5 * heartbeat
             start.stateChecks.disagreementTimeoutMilliseconds = 25 * heartbeat
             start.stateChecks.pauseMilliseconds = 50 * heartbeat
+            environment.zones = zones[name] ?? ZoneDatabase()
             let member = ScriptedMember(start, environment: environment)
             scripted.add(member)
             serve(member)

@@ -17,7 +17,7 @@ extension Days {
         case .lockWait: try beginLockWait()
         case .reportedCheck: try beginCheck()
         case .writeDebt: try beginDebt()
-        case .calendar, .period: TimedJob(rule, in: self).begin()
+        case .pastState: try writeHistory(of: newName(), [(0, [:])])
         case .deadMachine, .partitionedMachines, .stoppedMachines: try beginMachines(rule)
         }
     }
@@ -157,6 +157,43 @@ extension Days {
 
     func instancesCount(of service: String, _ query: String = "") throws -> Int {
         try call(.get, "/v1/services/\(service)\(query)")?["instances"]?.elements.count ?? 0
+    }
+
+    /// Changes a few keys now and then, and each time asks how they were just at and just before each earlier change.
+    /// - Parameter states: the values from each time of the wall clock on.
+    private func writeHistory(of name: String, _ states: [(since: UInt64, values: [String: String])]) throws {
+        let (time, key) = (now + wallOffset, "/\(name)/\(below(3))")
+        var values = states[states.count - 1].values
+        values[key] = values[key] != nil && below(2) == 0 ? nil : "\(time)"
+        var write = request(
+            values[key] == nil ? .delete : .put, "/v1/kv\(key)" + (values[key] == nil ? "" : "?parents"))
+        write.body = Array((values[key] ?? "").utf8)
+        try withWallClocksStopped { try call(write) }
+        let states = states + [(time, values)]
+        for (before, state) in zip(states, states.dropFirst()) {
+            for (asked, expected) in [(state.since - 1, before.values), (state.since, state.values)] {
+                let page = try call(.get, "/v1/undo?prefix=/\(name)&values&time_ms=\(asked)")?["keys"]?.elements ?? []
+                let pairs = page.map { ($0["key"]?.string ?? "", $0["value"]?.string ?? "") }.filter {
+                    $0.0 != "/\(name)"
+                }
+                guard Dictionary(pairs, uniquingKeysWith: +) != expected else { continue }
+                throw Violation("at \(asked), /\(name) had \(expected.sorted { $0.key < $1.key }), not \(pairs)")
+            }
+        }
+        guard states.count < 7 else { return judged.append(.pastState) }
+        after(below(span / 8)) { [self] in try writeHistory(of: name, states) }
+    }
+
+    private func withWallClocksStopped(_ body: () throws -> Void) throws {
+        let (scripted, time) = (cluster.scripted, now + wallOffset)
+        scripted.beforeRound = {
+            for member in scripted.members { member.interference.wallOffset = time - scripted.now }
+        }
+        defer {
+            scripted.beforeRound = {}
+            for member in scripted.members { member.interference.wallOffset = wallOffset }
+        }
+        try body()
     }
 
     /// The write is worth an hour, but holds the next one back for a minute.

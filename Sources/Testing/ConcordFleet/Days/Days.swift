@@ -24,7 +24,8 @@ package final class Days {
     static let hour = 60 * minute
     static let day = 24 * hour
     /// 1 March 2026 in UTC, on the members' wall clocks.
-    static let wallStart: UInt64 = 1_772_323_200_000
+    private static let wallStart: UInt64 = 1_772_323_200_000
+    private static let jobsCount = 16
 
     let cluster: FleetCluster
     /// No lifetime is longer. It is also the time in which things begin and members fail.
@@ -47,6 +48,7 @@ package final class Days {
         do {
             days = try Days(seed: seed, isShort: only != nil, trace: trace)
             try days?.live(only)
+            if only == nil { try JobTrial.run(seed: seed, jobsCount: jobsCount, trace: trace) }
             return Result(judged: days?.judged ?? [])
         } catch {
             return Result(judged: days?.judged ?? [], problem: "seed \(seed), at \(days?.now ?? 0) ms: \(error)")

@@ -1,9 +1,9 @@
 import ConcordScripted
 
-/// What must end by itself, or happen again, after minutes or days.
+/// What must end by itself, or stay known, after minutes or days.
 package enum TimedRule: CaseIterable, Sendable {
     case lease, evictedLease, ttlNode, token, previousSecret, message, retryRecord, lockWait, reportedCheck, writeDebt
-    case calendar, period
+    case pastState
     case deadMachine, partitionedMachines, stoppedMachines
 
     /// Panic is decided by all machines of a cluster, so a run has only one of these.

@@ -15,7 +15,7 @@ package enum JSON: Equatable, Sendable {
     /// Matches a member that may also be missing.
     indirect case optional(JSON)
 
-    func matches(_ actual: JSON) -> Bool {
+    package func matches(_ actual: JSON) -> Bool {
         func has(_ members: [String: JSON]) -> Bool {
             members.allSatisfy { name, pattern in
                 if let value = actual[name] { return pattern.matches(value) }
@@ -41,14 +41,14 @@ package enum JSON: Equatable, Sendable {
     }
 
     package var elements: [JSON] { if case .array(let elements) = self { elements } else { [] } }
-    var number: Int? { if case .number(let number) = self { number } else { nil } }
+    package var number: Int? { if case .number(let number) = self { number } else { nil } }
     package var string: String? { if case .string(let string) = self { string } else { nil } }
     var isTrue: Bool { self == .bool(true) }
 
     package subscript(name: String) -> JSON? { members[name] }
 
     /// Adds the members of another object, which replace those of the same name.
-    static func + (one: JSON, other: JSON) -> JSON {
+    package static func + (one: JSON, other: JSON) -> JSON {
         let members = one.members.merging(other.members) { $1 }
         return if case .including = one { .including(members) } else { .object(members) }
     }

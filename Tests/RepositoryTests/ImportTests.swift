@@ -15,7 +15,7 @@ import Testing
         "ConcordAgent": ["Synchronization"],
         "ConcordClient": ["Dispatch", "Foundation", "FoundationEssentials", "FoundationNetworking", "Synchronization"],
         "ConcordTestKit": ["Foundation", "Synchronization"],
-        "ConcordSimulator": ["Synchronization"],
+        "ConcordSimulator": ["Foundation", "Synchronization"],
         "ConcordTool": ["Foundation", "Synchronization"],
         "ConcordLoad": ["Foundation", "Synchronization"],
         "ConcordBench": ["Foundation", "Synchronization"],

@@ -157,6 +157,14 @@ public final class VirtualCluster: Sendable {
         engine.world.withLock { $0.targets[target] = status }
     }
 
+    /// Decides whether a registration finds its instance's port open, as it does until this is called.
+    package func setPort(_ port: UInt16, isOpen: Bool) {
+        note("\(isOpen ? "opens" : "closes") the port \(port)")
+        engine.world.withLock {
+            $0.closedPorts = isOpen ? $0.closedPorts.subtracting([port]) : $0.closedPorts.union([port])
+        }
+    }
+
     // MARK: Trace
 
     /// The last 100,000 events, oldest first.
@@ -169,30 +177,58 @@ public final class VirtualCluster: Sendable {
 
     // MARK: Running
 
+    /// Does the same as `run` on the calling thread, for a simulator that has no tasks of its own.
+    package static func runBlocking(
+        seed: UInt64, members: Int, timeLimit: Duration,
+        _ body: @escaping @Sendable (VirtualCluster) async throws -> Void
+    ) throws {
+        let cluster = try VirtualCluster(seed: seed, membersCount: members)
+        let outcome = Outcome<Void>()
+        try cluster.engine.executor.capturingJobs {
+            cluster.finish(cluster.start(body, outcome), outcome, within: timeLimit)
+        }.get()
+    }
+
+    private final class Outcome<Value: Sendable>: Sendable {
+        let result = Mutex<Result<Value, any Error>?>(nil)
+    }
+
     private func run<Value: Sendable>(
         _ timeLimit: Duration, _ body: @escaping @Sendable (VirtualCluster) async throws -> Value
     ) async throws -> Value {
-        let outcome = Mutex<Result<Value, any Error>?>(nil)
-        let task = Task(executorPreference: engine.executor) { @Sendable [self] in
+        let outcome = Outcome<Value>()
+        let task = start(body, outcome)
+        return try await withTaskCancellationHandler {
+            try await engine.executor.onOwnThread { [self] in finish(task, outcome, within: timeLimit) }.get()
+        } onCancel: {
+            outcome.result.withLock { $0 = .failure(CancellationError()) }
+        }
+    }
+
+    private func start<Value: Sendable>(
+        _ body: @escaping @Sendable (VirtualCluster) async throws -> Value, _ outcome: Outcome<Value>
+    ) -> Task<Void, Never> {
+        Task(executorPreference: engine.executor) { @Sendable [self] in
             do {
                 try await leader()
                 let value = try await body(self)
-                outcome.withLock { $0 = .success(value) }
+                outcome.result.withLock { $0 = .success(value) }
             } catch {
-                outcome.withLock { $0 = .failure(error) }
+                outcome.result.withLock { $0 = .failure(error) }
             }
         }
-        return try await withTaskCancellationHandler {
-            try await engine.executor.onOwnThread { [self] () -> Result<Value, any Error> in
-                engine.run(for: timeLimit) { outcome.withLock { $0 != nil } }
-                let result = outcome.withLock { $0 } ?? .failure(TimeLimitExceeded(seed: seed, trace: trace))
-                task.cancel()
-                shutDown()
-                return result
-            }.get()
-        } onCancel: {
-            outcome.withLock { $0 = .failure(CancellationError()) }
-        }
+    }
+
+    private func finish<Value: Sendable>(
+        _ task: Task<Void, Never>, _ outcome: Outcome<Value>, within timeLimit: Duration
+    )
+        -> Result<Value, any Error>
+    {
+        engine.run(for: timeLimit) { outcome.result.withLock { $0 != nil } }
+        let result = outcome.result.withLock { $0 } ?? .failure(TimeLimitExceeded(seed: seed, trace: trace))
+        task.cancel()
+        shutDown()
+        return result
     }
 
     private func shutDown() {

@@ -60,7 +60,8 @@ final class Engine: Sendable {
         }
         var environment = ClientEnvironment(
             now: { self.now }, sleep: { await self.sleep($0, on: host) },
-            random: { self.world.withLock { $0.timeline.random.next() } }, accepts: { _, _ in true })
+            random: { self.world.withLock { $0.timeline.random.next() } },
+            accepts: { _, port in self.world.withLock { !$0.closedPorts.contains(port) } })
         environment.usesThreads = false
         environment.wallMilliseconds = { self.world.withLock { $0.timeline.wallMilliseconds(on: $0.hosts[host]) } }
         return try ConcordClient(

@@ -20,6 +20,8 @@ final class World {
     var clients: [Int: Client] = [:]
     /// What probes find, by `HOST:PORT`. Other targets pass.
     var targets: [String: HealthStatus] = [:]
+    /// The ports at which no process accepts connections, so that a registration waits.
+    var closedPorts: Set<UInt16> = []
     private(set) var exchanges: [UInt64: Exchange] = [:]
     private var lastExchange: UInt64 = 0
     private var lastSide = 0

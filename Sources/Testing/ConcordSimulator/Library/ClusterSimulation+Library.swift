@@ -14,6 +14,8 @@ import ConcordTestKit
 final class LibraryWorkload {
     let clients: VirtualClients
     fileprivate let ledger: SharedLedger
+    /// Those of each process.
+    fileprivate let events: [EventLedger]
     fileprivate var seats: [UInt64: WireSeat] = [:]
     /// What the members have sent since the programs last ran. `nil` ends a connection.
     fileprivate var output: [(connection: UInt64, bytes: [UInt8]?)] = []
@@ -30,7 +32,8 @@ final class LibraryWorkload {
     /// When the last program ended its work.
     fileprivate var idleSince: UInt64?
 
-    fileprivate init(_ clients: VirtualClients, _ ledger: LibraryLedger) {
+    fileprivate init(_ clients: VirtualClients, _ ledger: LibraryLedger, _ events: [EventLedger]) {
+        self.events = events
         self.clients = clients
         self.ledger = SharedLedger(ledger)
     }
@@ -41,8 +44,10 @@ extension ClusterSimulation {
     private static let deliveryMicroseconds: UInt64 = 3_000_000
 
     func startLibrary() {
-        let options = (0..<plan.clients).map { _ in
+        let told = (0..<plan.clients).map { _ in EventLedger() }
+        let options = told.map { ledger in
             var options = ConcordClient.Options()
+            options.onEvent = { ledger.add($0) }
             options.timeout = .seconds(wire.random.draw(from: [1, 3, 30]))
             options.attemptTimeout = .milliseconds(wire.random.draw(from: [300, 1000, 3000]))
             return options
@@ -52,7 +57,7 @@ extension ClusterSimulation {
                 seed: plan.seed, members: members.map(\.name), options: options, wallStart: SimulatedClock.wallStart)
             var ledger = LibraryLedger(seed: plan.seed, hasTrueClocks: plan.hasTrueClocks)
             if wire.narrow != nil { ledger.shelf = Shelf(hasFloods: chance(25)) }
-            library = LibraryWorkload(clients, ledger)
+            library = LibraryWorkload(clients, ledger, told)
             events.schedule(.library, at: SimulationPlan.wireStartMicroseconds)
         } catch {
             problem("the library refuses its options: \(error)")
@@ -172,6 +177,16 @@ extension ClusterSimulation {
             for complaint in ledger.problems { problem(complaint) }
             for mark in ledger.reached.union(ledger.validity.reached) { coverage.reached(mark) }
             checkCommittedStates(during: ledger.validity.tenures)
+            checkEvents(of: ledger.validity.tenures)
+        }
+    }
+
+    private func checkEvents(of tenures: [HolderLedger.Tenure]) {
+        let events = library?.events ?? []
+        for complaint in events.flatMap(\.problems) { problem(complaint) }
+        let lost = Set(events.flatMap { $0.all(.leaseLost) }.map { $0.metadata["lease"] })
+        for tenure in tenures where tenure.isCancelled && !lost.contains(tenure.lease) {
+            problem("\(tenure) was cancelled without an event")
         }
     }
 }

@@ -160,7 +160,9 @@ struct JobModel {
             guard due.time > floor, !isComing, !hasRun(for: due, call) else { return nil }
             let kept = runs.filter(\.isKept)
             let isSure = kept.count < 20 || kept.contains { $0.time < due.time } && kept.allSatisfy { $0.line === line }
-            guard isSure && !hasOtherFiles || actual != nil else { return nil }
+            // A run of the same name in an earlier zone may count as one for it.
+            let hasNamesake = kept.contains { $0.due.name == due.name && $0.line.zone != call.line.zone }
+            guard isSure && !hasNamesake && !hasOtherFiles || actual != nil else { return nil }
         }
         guard call.findsLockFree else { return document("blocked", due, call) + ["wait_ms": 86_400_000] }
         return try start(due, call, actual, isMakeUp: !isLatest)

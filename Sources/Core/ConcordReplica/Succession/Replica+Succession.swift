@@ -73,8 +73,10 @@ extension Replica {
         guard let first = raft?.leadershipStart, appliedIndex >= first, !isStateDiverged, raft?.transferTarget == nil,
             let own = succession.own, now >= (succession.leader?.since ?? now) + ReplicaLimits.tenureMillisecondsMin
         else { return }
+        let lagging = peers.members.map(\.id).filter { raft?.keepsUp($0) != true }
+        succession.follow(lagging: Set(lagging), now: now)
         let better = transferCandidates { member in
-            guard let since = succession.candidates.fitSince(member, now: now) else { return false }
+            guard let since = succession.steadySince(member, now: now) else { return false }
             return priority(of: member) > priority(of: record.id) && couldTakeOver(member)
                 && now >= since + ReplicaLimits.steadyMilliseconds
                 && succession.candidates[member]?.candidacy.reachedCount ?? 0 >= own.reachedCount

@@ -27,6 +27,19 @@ struct Succession: Sendable {
     private var leavingTerm: Term?
     /// The priorities under which the holds were earned.
     private var priorities: [MemberID: UInt8] = [:]
+    /// The members that this leader has last seen lagging, and when it first saw each other one caught up again.
+    private var lagging: Set<MemberID> = []
+    private var caughtUpAt: [MemberID: UInt64] = [:]
+
+    /// A member cannot tell that it lags, so its candidacy does not show that.
+    mutating func follow(lagging current: Set<MemberID>, now: UInt64) {
+        for member in exchange(&lagging, with: current).subtracting(current) { caughtUpAt[member] = now }
+    }
+
+    /// Since when a member has both said that it is fit, and kept up with this leader.
+    func steadySince(_ member: MemberID, now: UInt64) -> UInt64? {
+        candidates.fitSince(member, now: now).map { max($0, caughtUpAt[member] ?? 0) }
+    }
 
     /// An operator who changes the priorities expects them to act.
     mutating func follow(_ current: [MemberID: UInt8]) {
@@ -39,6 +52,8 @@ struct Succession: Sendable {
         guard term != leader?.term else { return }
         if invited != new { transferFailed(now: now) }
         invited = nil
+        lagging = []
+        caughtUpAt = [:]
         if let old = leader?.id, old != new, priorities[old] ?? 0 >= priorities[new] ?? 0 {
             hold(old, isPlanned: candidates[old]?.candidacy.isStopping == true, now: now)
             lastFailure = (old, now)

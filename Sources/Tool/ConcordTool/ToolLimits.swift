@@ -35,8 +35,6 @@ enum ToolLimits {
     static let undoReadsInFlight = 32
     /// A command that is about to finish gets this long to do so after the reader of its output has left.
     static let brokenOutputMilliseconds: Int32 = 200
-    /// How long `doctor --stop` watches the other members at least. They answer many heartbeats in this time.
-    static let stopCheckMilliseconds: UInt64 = 1000
     /// How long it waits for news of every link and disk, which takes up to three seconds, and how often it asks.
     static let stopPatienceMilliseconds: UInt64 = 5000
     static let stopPollMilliseconds: UInt64 = 250

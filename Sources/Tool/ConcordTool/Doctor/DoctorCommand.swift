@@ -132,7 +132,7 @@ extension Tool {
         async throws(ConcordError) -> StopVerdict
     {
         let patience = ToolLimits.stopPatienceMilliseconds
-        try? await Task.sleep(for: .milliseconds(ToolLimits.stopCheckMilliseconds))
+        try? await Task.sleep(for: .milliseconds(StopVerdict.watchMilliseconds))
         while true {
             let watched = UInt64((ContinuousClock.now - began) / .milliseconds(1))
             let report = try await examine()

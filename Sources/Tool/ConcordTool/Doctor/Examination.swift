@@ -141,10 +141,6 @@ struct Examination: Sendable {
 }
 
 extension DoctorDocument {
-    func has(_ ids: [String], about subject: String) -> Bool {
-        findings.contains { ids.contains($0.id) && $0.subject == subject }
-    }
-
     /// Adds what another member says of itself, which is newer than its report, and may not have arrived at all.
     fileprivate mutating func add(_ other: DoctorDocument) {
         for finding in other.findings where finding.reporter == other.member {

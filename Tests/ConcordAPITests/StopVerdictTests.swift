@@ -1,5 +1,4 @@
 import ConcordAPI
-import ConcordTool
 import Testing
 
 @Suite struct StopVerdictTests {

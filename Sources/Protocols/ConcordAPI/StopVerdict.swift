@@ -1,8 +1,8 @@
-package import ConcordAPI
-
 /// Whether the voters that remain could elect a leader among themselves if one member stopped, and whether that one
 /// could start again.
 package struct StopVerdict: Encodable, Equatable {
+    /// How long `doctor --stop` watches the other members at least. They answer many heartbeats in this time.
+    package static let watchMilliseconds: UInt64 = 1000
     /// With these, a member cannot be relied on to vote and to store entries.
     private static let disabling = [
         "member_stuck", "member_diverged", "member_unready", "disk_full", "disk_hangs", "directory_removed",
@@ -34,7 +34,7 @@ package struct StopVerdict: Encodable, Equatable {
         let voters = cluster.members.filter { $0.role != "learner" }
         let others = voters.filter { $0.id != leaving.id }
         let fit = others.filter { member in
-            let isHeard = member.silentMilliseconds ?? .max < ToolLimits.stopCheckMilliseconds
+            let isHeard = member.silentMilliseconds ?? .max < StopVerdict.watchMilliseconds
             return (member.isLeader || isHeard && member.matchIndex ?? 0 >= goal)
                 && !report.has(StopVerdict.disabling, about: member.name)
                 && facts(member.name)?.checkedMilliseconds ?? 0 < freshness
@@ -82,5 +82,11 @@ package struct StopVerdict: Encodable, Equatable {
             cuts.removeAll { $0.contains(worst) }
         }
         return left
+    }
+}
+
+extension DoctorDocument {
+    package func has(_ ids: [String], about subject: String) -> Bool {
+        findings.contains { ids.contains($0.id) && $0.subject == subject }
     }
 }

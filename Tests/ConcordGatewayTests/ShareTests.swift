@@ -56,12 +56,6 @@ import Testing
         #expect(member.gateway.pools.waits.total == 0 && member.gateway.pools.memory.total == 0)
     }
 
-    @Test func `several greedy tokens stay within the margin, and an administrator still has room`() throws {
-        let counts = try (0..<4).map { try fill(as: member.issueToken("t\($0)", Right(.kv, .read))).count }
-        #expect(counts == [64, 6, 1, 0])
-        #expect(try fill(as: member.issueToken("boss", Right(.kv, .read), Right(.auth, .admin))).count == 1)
-    }
-
     @Test func `a place is free again once its poll is answered`() throws {
         _ = try fill("GET /v1/kv/a?wait=60s", as: greedy)
         try send("PUT /v1/kv/a changed", as: modest)
@@ -80,14 +74,5 @@ import Testing
         #expect(try watchers.map { try member.response(on: $0).contains("events") } == [false, true])
         member.pass(2 * OverloadLimits.slowReaderMilliseconds)
         #expect(try member.response(on: watchers[0]).contains("events"))
-    }
-
-    @Test func `unfinished requests of one token keep no other's large write out`() throws {
-        member.gateway.limits.requestBytesMax = 100_000
-        let head = "PUT /v1/kv/a HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer \(greedy)\r\n"
-        let unfinished = head + "Content-Length: 99000\r\n\r\n" + String(repeating: "v", count: 98_000)
-        member.port.receive(Array(unfinished.utf8), on: member.dialHTTP().channel)
-        let write = "PUT /v1/kv/a " + String(repeating: "v", count: 10_000)
-        #expect(try [greedy, modest].map { try send(write, as: $0).status } == [429, 200])
     }
 }

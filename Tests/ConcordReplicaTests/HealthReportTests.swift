@@ -41,17 +41,6 @@ import Testing
         #expect(allFindings == [[]])
     }
 
-    @Test mutating func `all three name the link between two followers, and none takes a follower for dead`() {
-        pass(seconds: 5)
-        let ends = harness.followers.sorted()
-        harness.intercept = { from, to, message in ends.contains(to) && ends.contains(from) ? nil : message }
-        pass(seconds: 9)
-        #expect(allFindings == [["link_down m\(ends[0] + 1) and m\(ends[1] + 1)"]])
-        harness.intercept = { _, _, message in message }
-        pass(seconds: 2)
-        #expect(allFindings == [[]])
-    }
-
     @Test mutating func `a member that returns is not blamed for the silence of its absence`() {
         let (away, leader) = (harness.followers.min() ?? 0, harness.leader)
         pass(seconds: 5)
@@ -73,27 +62,6 @@ import Testing
             let found = Diagnosis(harness.replicas[member], wallMilliseconds: 0, namesTokens: true).findings
             #expect(found.first { $0.id == "member_down" }?.advice.hasSuffix(page) == true)
         }
-    }
-
-    @Test mutating func `the member with the odd clock is named, also by itself`() {
-        clocks[0] -= 7_200_000
-        clocks[1] += 10_000
-        pass(seconds: 6)
-        #expect(allFindings == [["clock_skew m1"]])
-    }
-
-    @Test mutating func `four failed leaders are a finding everywhere, which ends after a minute`() {
-        for _ in 0..<4 {
-            #expect(!findings(at: harness.leader).contains("elections_frequent "))
-            harness.unreachable = [harness.leader]
-            pass(seconds: 3)
-            _ = harness.electAnother()
-            harness.unreachable = []
-            pass(seconds: 2)
-        }
-        #expect(allFindings == [["elections_frequent "]])
-        pass(seconds: 45)
-        #expect(allFindings == [[]])
     }
 
     @Test mutating func `below feature level 6 no member gets a report, and each says what it cannot examine`() {

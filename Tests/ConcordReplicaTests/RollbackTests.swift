@@ -62,17 +62,6 @@ import Testing
         #expect(cluster.halts.count == 1)
     }
 
-    @Test func `a former leader notices a reverted volume, although the boot counter has not gone back`() throws {
-        let cluster = LeaseHarness(level: 5)
-        let (former, member) = (cluster.leader, (cluster.leader + 1) % 3)
-        let copy = Copy(of: cluster.members[member])
-        cluster.write(.putting("/forgotten"))
-        moveLeader(of: cluster, without: member)
-        try restart(member, of: cluster, from: copy)
-        cluster.connect()
-        #expect(evidence(at: member, of: cluster) == .brokenPromise(witness: cluster.members[former].id))
-    }
-
     @Test func `a member that is reverted with its memory takes no forgotten write for a new one`() throws {
         let cluster = LeaseHarness(level: 4)
         let member = (cluster.leader + 1) % 3
@@ -104,22 +93,6 @@ import Testing
             cluster.connect()
         }
         #expect(cluster.halts.isEmpty)
-    }
-
-    @Test func `a restarted member votes once all peers have told what they remember, or after a timeout`() throws {
-        let cluster = LeaseHarness(level: 5)
-        let (member, candidate) = ((cluster.leader + 1) % 3, cluster.members[(cluster.leader + 2) % 3])
-        cluster.unreachable = [0, 1, 2]
-        try restart(member, of: cluster)
-        let voter = cluster.members[member]
-        let request = Message.VoteRequest(lastIndex: LogIndex(99), lastTerm: Term(8))
-        for (wait, votes) in [(0, false), (249, false), (1, true)] as [(UInt64, Bool)] {
-            cluster.pass(wait)
-            let message = Message(from: candidate.id, to: voter.id, term: Term(9), body: .voteRequest(request))
-            voter.receive(.raft(message), from: candidate)
-            cluster.settle()
-            #expect((voter.log.hardState.votedFor == candidate.id && voter.log.hardState.term == Term(9)) == votes)
-        }
     }
 
     @Test func `a leader whose directory is gone makes way, and takes no further part`() {

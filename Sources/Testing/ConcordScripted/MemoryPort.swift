@@ -45,11 +45,14 @@ package final class MemoryPort {
     }
 
     /// - Parameter frontEnd: by default the first.
-    package func connect(to frontEnd: (any FrontEnd)? = nil, from origin: Channel.Origin = .init(address: "10.0.0.1"))
-        -> Channel
-    {
+    /// - Parameter places: see `Gateway.open`.
+    package func connect(
+        to frontEnd: (any FrontEnd)? = nil, from origin: Channel.Origin = .init(address: "10.0.0.1"),
+        among places: MemberPool? = nil
+    ) -> Channel {
         channelsCount += 1
-        let channel = gateway.open(frontEnd ?? frontEnds[0], key: channelsCount, from: origin, queues: queues)
+        let channel = gateway.open(
+            frontEnd ?? frontEnds[0], key: channelsCount, from: origin, queues: queues, among: places)
         channels.append(channel)
         return channel
     }

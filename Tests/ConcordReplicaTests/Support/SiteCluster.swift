@@ -7,17 +7,15 @@ import Testing
 
 /// Members that measure their machines once a second, as servers do, at sites that are some way apart.
 final class SiteCluster: ServedCluster {
-    var machines: [Vitals]
     /// Each member's place on a line, in milliseconds one way.
     var places: [Int]
     var loses: (_ from: Int, _ to: Int, PeerMessage) -> Bool = { _, _, _ in false }
     private var travelling: [(until: UInt64, sent: ScriptedCluster.Sent)] = []
 
     /// The first member leads.
-    init(places: [Int], level: UInt16 = ModelLimits.featureLevel, snapshots: SnapshotSettings = SnapshotSettings()) {
+    init(places: [Int], level: UInt16 = ModelLimits.featureLevel) {
         self.places = places
-        machines = places.map { _ in Vitals() }
-        super.init(count: places.count, level: level, snapshots: snapshots) { _ in }
+        super.init(count: places.count, level: level) { _ in }
         scripted.send(.transferLeadership(to: members[0].name), to: members[0])
         settle()
         scripted.filter = { [unowned self] sent in
@@ -40,7 +38,7 @@ final class SiteCluster: ServedCluster {
             }
             travelling.removeAll { $0.until <= scripted.now }
             if scripted.now.isMultiple(of: 1000) {
-                for (member, machine) in zip(members, machines) { member.inputs.append(.measured(machine)) }
+                for member in members { member.inputs.append(.measured(Vitals())) }
             }
             check { try scripted.pass(10) }
         }

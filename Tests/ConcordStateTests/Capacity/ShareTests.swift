@@ -37,11 +37,6 @@ import Testing
         try checkShares(of: pool)
     }
 
-    @Test(
-        .optimized,
-        arguments: [SharedPool.leases, .probedChecks, .ttlChecks, .machines, .consulNodes, .guards, .topics])
-    func `a large table has shares too`(pool: SharedPool) throws { try checkShares(of: pool) }
-
     @Test(arguments: [5, 6] as [UInt16])
     func `from level 6, a token's small key can grow a little in a state that another has filled`(level: UInt16) throws
     {
@@ -178,22 +173,6 @@ import Testing
         loaded.machine = try state.machine.verifiedCopy()
         let counts = [try state.fill(pool, as: "light").count, try loaded.fill(pool, as: "light").count]
         #expect(counts[0] > 10 && counts[0] == counts[1])
-    }
-
-    @Test(arguments: 1...3 as ClosedRange<UInt64>)
-    func `locks that come and go never add up against a light token`(seed: UInt64) throws {
-        var (state, random) = (state(withSmall: .reserveBytes), SeededRandom(seed: seed))
-        let hog = try state.grant(as: "greedy")
-        try state.fill(.reserveBytes, as: "greedy")
-        for _ in 0..<200 {
-            let lease = try state.grant(as: "light")
-            try #require(try state.take(.reserveBytes, as: "light", with: lease).outcome.code == nil)
-            let ender = ["light", "admin", nil][Int(random.below(3))]
-            state.send(.lease(ender == nil ? .expire([lease]) : .revoke(lease)), as: ender)
-            #expect(try state.take(.reserveBytes, as: "greedy", with: hog).outcome.code == .noSpace)
-        }
-        state.send(.changeSettings([SettingValue(.stateBytesMax, 1 << 20)]), as: "admin")
-        #expect(try state.machine.verifiedCopy().heaviestUser(of: .reserveBytes) == nil)
     }
 
     @Test func `a status is stored without its text when the reserve is used up`() throws {

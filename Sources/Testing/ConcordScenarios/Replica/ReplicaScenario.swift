@@ -27,7 +27,7 @@ final class ReplicaScenario: Scenario {
     private(set) var stepsCount = 0
     var random: SeededRandom
     var paths: Paths?
-    private let seed: UInt64
+    let seed: UInt64
     /// How often the seeds before this one have run the current episode. In a test, the first `rotate` forks.
     private var round: Int?
     private(set) var cluster: ScriptedCluster
@@ -39,18 +39,31 @@ final class ReplicaScenario: Scenario {
         cluster = ScriptedCluster(now: 0)
     }
 
-    var episodes: [Episode] {
+    var episodes: [Episode] { scriptedEpisodes + drawnEpisodes }
+
+    /// These draw their course, so every seed runs them. Each has a cluster or a state of its own.
+    private var drawnEpisodes: [Episode] {
+        successionEpisodes + observerEpisodes + lapseEpisodes + doctorEpisodes + reportEpisodes + poolEpisodes
+            + tableEpisodes
+    }
+
+    private var scriptedEpisodes: [Episode] {
         requestEpisodes + leadershipEpisodes + snapshotEpisodes + divergenceEpisodes + membershipEpisodes
             + workEpisodes + leaseEpisodes + healthEpisodes + watchEpisodes + accessEpisodes
     }
 
     func run() throws {
-        let steps = Episode.steps(episodes)
+        let steps = Episode.steps(scriptedEpisodes)
         for offset in 0..<ReplicaScenario.stepsPerSeed {
             let number = Int(seed % 1_000_000_000) * ReplicaScenario.stepsPerSeed + offset
             round = number / steps.count
             stepsCount += 1
             for episode in steps[number % steps.count] { try naming(episode) { try runAlone(episode) } }
+        }
+        round = Int(seed % 1_000_000_000)
+        for episode in Episode.steps(drawnEpisodes).joined() {
+            stepsCount += 1
+            try naming(episode, episode.run)
         }
     }
 
@@ -61,7 +74,10 @@ final class ReplicaScenario: Scenario {
     }
 
     /// Returns the options in turn, so that any 30 consecutive seeds take each of up to three.
-    func rotate<Option>(_ options: Option...) -> Option {
+    func rotate<Option>(_ options: Option...) -> Option { rotate(among: options) }
+
+    /// In a drawn episode, each seed takes the next option.
+    func rotate<Option>(among options: [Option]) -> Option {
         let round = round ?? fork(among: Array(options.indices))
         self.round = round
         return options[round % options.count]

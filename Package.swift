@@ -324,7 +324,8 @@ let package = Package(
             [
                 "ConcordAgentCore", "ConcordServiceFiles", "ConcordScripted", "ConcordReference",
                 "ConcordEndpoints", "ConcordConsul", "ConcordGateway", "ConcordAPI", "ConcordHTTP", "ConcordReplica",
-                "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes", "ConcordCalendar",
+                "ConcordBackup", "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes",
+                "ConcordCalendar",
             ]),
         checker("ConcordChecker"),
         checker("ConcordHarness", ["ConcordChecker", "ConcordCommandLine"]),

@@ -117,7 +117,7 @@ struct Reconciler {
             return report(reports, checked: [], attachment, desk)
         }
         if let service = files.takeDue(now: desk.now) {
-            let request = MemberRequest(method: .put, target: service.target, body: service.body)
+            let request = MemberRequest(method: .put, target: service.target, body: files.body(of: service))
             return (.register(service), forFile(request, token: service.token))
         }
         if let repair = repairs.next {
@@ -229,9 +229,11 @@ struct Reconciler {
         if refreshAt <= desk.now || wasAway { refreshAt = desk.now + AgentLimits.refreshMilliseconds }
         desk.effects.members = read.members
         if !isStale {
-            lost += remembered.missing(from: read).filter { recovering.contains(where: $0.names) && !lost.contains($0) }
+            // `remove_after` takes whole instances, so a check that is missing from one was removed on purpose.
+            let taken = recovering.subtracting(read.instances.map(\.key))
+            lost += remembered.missing(from: read).filter { taken.contains(where: $0.names) && !lost.contains($0) }
         }
-        if repairs.compare(read, remembered) { remembered.outdateAll() }
+        if repairs.compare(read, remembered, files) { remembered.outdateAll() }
         if wasAway {
             lost = remembered.missing(from: read).filter { !postponed.contains($0) }
         } else if lost.isEmpty, postponed.isEmpty, !isStale {

@@ -28,12 +28,12 @@ struct RestoreRepairs {
     var next: Repair? { due.first }
 
     /// - Returns: whether the view is the first of another cluster.
-    mutating func compare(_ view: MachineView, _ remembered: RememberedRegistrations) -> Bool {
+    mutating func compare(_ view: MachineView, _ remembered: RememberedRegistrations, _ files: WantedFiles) -> Bool {
         defer { known = (view.cluster, Set(view.instances.map(\.key))) }
         guard let known, known.cluster != view.cluster else { return false }
         due = view.instances.flatMap { instance -> [Repair] in
             guard
-                instance.isFromFile || known.instances.contains(instance.key)
+                files.wants(instance.key) || known.instances.contains(instance.key)
                     || remembered.registration(of: instance.key) != nil
             else {
                 return [Repair(instance: instance.key, check: nil)]

@@ -16,6 +16,11 @@ struct WantedFiles {
     private var everFiled: Set<ServiceInstanceKey> = []
     /// They outlast their files, because a restore of the cluster may bring a service back.
     private var tokens: [ServiceInstanceKey: String] = [:]
+    /// The latest registration of each wanted service that the cluster has accepted, and `readingsCount` then.
+    private var accepted: [ServiceInstanceKey: (body: [UInt8], readingsCount: Int)] = [:]
+    private var readingsCount = 0
+    /// The names of each instance's checks in the latest view.
+    private var found: [ServiceInstanceKey: Set<String>] = [:]
     /// The instances of the latest view that no file has any more.
     private var surplus: [ServiceInstanceKey] = []
 
@@ -24,12 +29,15 @@ struct WantedFiles {
 
     mutating func adopt(_ files: [SavedFile]) {
         saved = files
+        readingsCount += 1
         needsLoad = true
     }
 
     mutating func compare(_ view: MachineView, _ desk: inout Desk) {
         if needsLoad, let saved { load(saved, view, &desk) }
-        let found = Dictionary(view.instances.map { ($0.key, Set($0.checks.map(\.definition.name))) }) { one, _ in one }
+        let earlier = found
+        found = Dictionary(view.instances.map { ($0.key, Set($0.checks.map(\.definition.name))) }) { one, _ in one }
+        offerAgain(needing: Set(earlier.flatMap { $1.subtracting(found[$0] ?? []) }))
         for key in wanted where owed[key] == nil {
             if let names = found[key], names.isSuperset(of: checkNames[key] ?? []) {
                 checkNames[key] = checkNames[key] ?? names
@@ -50,9 +58,12 @@ struct WantedFiles {
         wanted = Set(filed.services.map(\.key))
         owed = Dictionary(uniqueKeysWithValues: wanted.map { ($0, 0) })
         checkNames = [:]
+        accepted = accepted.filter { wanted.contains($0.key) }
         everFiled.formUnion(wanted)
         for service in filed.services { tokens[service.key] = service.token }
     }
+
+    func wants(_ key: ServiceInstanceKey) -> Bool { wanted.contains(key) }
 
     /// Returns false for an instance from a file that is known to be gone.
     func allows(_ instance: MachineView.Instance) -> Bool {
@@ -68,12 +79,29 @@ struct WantedFiles {
         return service
     }
 
+    /// A repetition can only restore what the cluster has lost, and the program may be dead by then.
+    func body(of service: ServiceFile.Service) -> [UInt8] {
+        // The body also changes with the machine's address.
+        guard let last = accepted[service.key], last.body == service.body || last.readingsCount == readingsCount else {
+            return service.body
+        }
+        return InitialStatuses.removed(from: service.body, isCheck: false, commands: service.commands.map(\.check))
+    }
+
     mutating func owe(_ key: ServiceInstanceKey, at time: UInt64) { if wanted.contains(key) { owed[key] = time } }
 
     mutating func offerAgain() { owed = owed.mapValues { _ in 0 } }
 
+    /// A service with a token of its own is refused while another service still has the id of one of its checks.
+    private mutating func offerAgain(needing freed: Set<String>) {
+        guard !freed.isEmpty else { return }
+        for service in filed.services where owed[service.key] != nil && !freed.isDisjoint(with: service.checks) {
+            owed[service.key] = 0
+        }
+    }
+
     mutating func registered(_ service: ServiceFile.Service, as response: ServiceResponse, _ desk: inout Desk) {
-        guard response.status >= 300 else { return }
+        guard response.status >= 300 else { return accepted[service.key] = (service.body, readingsCount) }
         // Consul's API has one status for a lost leader and for a limit, so even these are logged.
         let pause = response.isTransient ? AgentLimits.callMilliseconds : AgentLimits.complaintMilliseconds
         owe(service.key, at: desk.now + pause)

@@ -33,6 +33,8 @@ package struct FiledServices: Sendable {
     private var hasStarted = false
     /// The checks that the cluster had at the start and no file had, while a file that may have them stays refused.
     private var lostChecks: [ServiceInstanceKey: [String]] = [:]
+    /// The checks in Consul's form that the cluster had at the start, by instance id, while a file's services are unknown.
+    private var checksAtStart: [[UInt8]: [String]] = [:]
 
     package init() {}
 
@@ -43,6 +45,14 @@ package struct FiledServices: Sendable {
         let sorted = saved.sorted { ($0.isHCL ? 1 : 0, $0.path) < ($1.isHCL ? 1 : 0, $1.path) }
         let read = sorted.map { (path: $0.path, file: ServiceFile($0, on: header)) }
         var complaints = choose(from: read)
+        if isComplete {
+            checksAtStart = [:]
+        } else if !hasStarted {
+            for instance in view.instances where instance.isFromFile {
+                let checks = instance.checks.map(\.definition).filter { !$0.label.isEmpty }
+                checksAtStart[instance.key.id, default: []] += checks.map(\.name)
+            }
+        }
         if !files.values.contains(where: \.mayLackChecks) {
             lostChecks = [:]
         } else if !hasStarted {
@@ -102,7 +112,9 @@ package struct FiledServices: Sendable {
         let definitions = sorted.flatMap { path, file in file.services.map { (path: path, service: $0) } }
         var complaints: [Complaint] = []
         var identities: Set<[UInt8]> = []
-        var taken: Set<String> = []
+        // Another service would take such a check away from that of a bad file, which would then pass without it.
+        let defined = Set(definitions.map(\.service.key.id))
+        var taken = Set(checksAtStart.filter { !defined.contains($0.key) }.values.joined())
         let earlier = Dictionary(services.map { ($0.key, $0) }) { first, _ in first }
         services = []
         for (path, service) in definitions.filter({ !$1.isNative }) + definitions.filter({ $1.isNative }) {

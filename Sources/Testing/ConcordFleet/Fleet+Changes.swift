@@ -11,10 +11,10 @@ import ConcordState
 package enum FleetChange: CaseIterable, Sendable {
     case serviceFlips, agentRestarts, reboot, replacement, pause, move, clone, scaleIn, partition
     case tokenRotates, tokenIsReplaced, instanceIsRemoved, forceLeave, outage, lostAnswers, moveAndAbsence
-    case stragglers, reportsGetLost
+    case stragglers, reportsGetLost, thinning
 
-    /// Lost reports are one of the troubles that the other changes meet by chance.
-    static let drawn = allCases.filter { $0 != .reportsGetLost }
+    /// Lost reports are one of the troubles that the other changes meet by chance. A thinning has many forms.
+    static let drawn = allCases.filter { $0 != .reportsGetLost } + [.thinning, .thinning]
 }
 
 extension Fleet {
@@ -53,6 +53,7 @@ extension Fleet {
         case .reportsGetLost: try loseFirstReports(of: machine)
         case .clone: try clone(machine)
         case .scaleIn: try scaleIn()
+        case .thinning: try thinOut()
         case .partition: try partition()
         case .stragglers: try healInSteps()
         case .outage: try outage(seenBy: machine)
@@ -135,13 +136,14 @@ extension Fleet {
     /// - Parameter departure: `nil` for a crash.
     private func powerOff(_ machine: FleetMachine, as departure: MachineDeparture?) throws {
         let entries = machine.healthy
+        let heldUntil = machine.session?.isTrusted == true ? machine.core?.standing.safeUntil ?? 0 : 0
         if let departure {
             judge.allow(entries, until: cluster.now + 400)
             try machine.step(.depart(departure))
             try cluster.pass(50)
         }
         try promise(departure == .left ? 300 : deathPromise) { machine.powerOff() }
-        if let session = machine.session { orphans.append((session.lease, cluster.now + deathPromise)) }
+        if let session = machine.session { orphans.append((session.lease, heldUntil, cluster.now + deathPromise)) }
     }
 
     /// Half of the machines come back without their service.
@@ -209,6 +211,38 @@ extension Fleet {
         try cluster.pass(ttl + cluster.random.below(2 * ttl))
         for machine in victims { machine.isCutOff = false }
         try cluster.pass(AgentLimits.callMilliseconds + returnPromise)
+    }
+
+    /// Some machines go, and well afterwards half of the others fall silent, or one more. Only these count for panic.
+    private func thinOut() throws {
+        let gone = 0..<draw([0, 1, 2, 3, 3])
+        let departure: MachineDeparture? = draw([nil, nil, .stopped])
+        for position in gone { try powerOff(machines[position], as: departure) }
+        if !gone.isEmpty { try cluster.pass(deathPromise + ttl / 2) }
+        let (others, areMost) = (machines.dropFirst(gone.count), cluster.random.chance(percent: 50))
+        let silent = others.suffix(others.count / 2 + (areMost ? 1 : 0))
+        let percent: UInt64 = draw([0, 1, 60])
+        note("\(silent.count) of \(others.count) fall silent, and service_panic_percent is \(percent)")
+        try cluster.perform(.changeSettings([SettingValue(.servicePanicPercent, percent)]))
+        if areMost, percent > 0 {
+            for machine in silent { machine.isCutOff = true }
+            try cluster.pass(deathPromise + ttl / 2)
+            try checkLookups(of: draw(["web", "plain", "tag"]), through: machines[gone.count], areStale: false)
+            for machine in silent { machine.isCutOff = false }
+            try cluster.pass(returnPromise)
+        } else {
+            // A new leader gives each lease a full TTL, and doubts its view until it has heard the others.
+            let handsOver = cluster.random.chance(percent: 30)
+            let time = deathPromise + (handsOver ? 2 * ttl : 0)
+            if handsOver { handoverRevision = Revision(cluster.newest.status.revision.rawValue + 1) }
+            try promise(time) { for machine in silent { machine.pause() } }
+            try cluster.pass(time + 200)
+            handoverRevision = nil
+            try promise(returnPromise) { for machine in silent { try machine.resume() } }
+        }
+        for position in gone { try boot(at: position, isSame: true) }
+        try settle()
+        try cluster.perform(.changeSettings([SettingValue(.servicePanicPercent, 1)]))
     }
 
     /// All machines are cut off, and the leader changes when the first lease ends. Four return before their new TTL is

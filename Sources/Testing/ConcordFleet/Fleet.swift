@@ -30,13 +30,15 @@ package final class Fleet {
     /// The latest boot that should have each name.
     var machines: [FleetMachine] = []
     var judge = FleetJudge()
-    /// The sessions of boots that have ended, and when they must be gone.
-    var orphans: [(lease: LeaseID, dueAt: UInt64)] = []
+    /// The sessions of boots that have ended, until when their holders may rely on them, and when they must be gone.
+    var orphans: [(lease: LeaseID, heldUntil: UInt64, dueAt: UInt64)] = []
     /// The keys that a program has tried to increment once.
     var counters: [String] = []
     /// The leader hands over, without any outage, as soon as the lists have this revision.
     var handoverRevision: Revision?
     private var listed: (revision: Revision, entries: Set<FleetEntry>, sessions: Set<LeaseID>) = (.zero, [], [])
+    /// The address in each document of an instance, because parsing is slow.
+    private var addresses: [[UInt8]: String] = [:]
     private var serial: UInt64 = 0
     private let trace: ((String) -> Void)?
 
@@ -52,8 +54,8 @@ package final class Fleet {
                 result.changes.append(change)
                 try fleet.make(change, isRough: only == nil && fleet.cluster.random.chance(percent: 35))
                 try fleet.settle()
-                try fleet.cluster.checkInvariants()
             }
+            try fleet.cluster.checkInvariants()
             result.revision = fleet.listed.revision.rawValue
         } catch {
             result.problem = "seed \(seed), after \(result.changes): \(error)"
@@ -130,6 +132,9 @@ package final class Fleet {
                 throw Violation("the session on \(machine.name) has ended before its holder was told")
             }
         }
+        if orphans.contains(where: { cluster.now < $0.heldUntil && !listed.sessions.contains($0.lease) }) {
+            throw Violation("a session has ended before its machine's lease")
+        }
         guard cluster.now >= judge.roughUntil,
             orphans.contains(where: { cluster.now >= $0.dueAt && listed.sessions.contains($0.lease) })
         else { return }
@@ -177,12 +182,18 @@ package final class Fleet {
                 FleetEntry(
                     service: String(decoding: $0.service, as: UTF8.self),
                     id: String(decoding: $0.instance.id, as: UTF8.self),
-                    address: JSON(parsing: $0.instance.document[...])?["address"]?.string ?? "")
+                    address: address(in: $0.instance.document))
             })
         for entry in entries.symmetricDifference(listed.entries).sorted() {
             note("\(entries.contains(entry) ? "listed" : "unlisted") \(entry)")
         }
         listed = (state.revision, entries, Set(StepBudget.without(state.consulSessions).map(\.id.lease)))
+    }
+
+    private func address(in document: [UInt8]) -> String {
+        let address = addresses[document] ?? JSON(parsing: document[...])?["address"]?.string ?? ""
+        addresses[document] = address
+        return address
     }
 
     func lease(ofSession id: String) -> LeaseID? {
@@ -218,7 +229,7 @@ package final class Fleet {
             request.add(token: programToken)
             request.add("Concord-Machine", machine.core?.standing.header.text ?? [])
             var result: Swift.Result<AgentLookup.Answer, LinkFailure>?
-            machine.link?.lookUp(request) { result = $0 }
+            machine.link?.lookUp(request, key: request.target, wait: nil) { result = $0 }
             // Each of two silent members holds a new lookup until a renewal has given up on it.
             let deadline = cluster.now + 2 * ttl
             while result == nil, cluster.now < deadline { try cluster.pass(10) }

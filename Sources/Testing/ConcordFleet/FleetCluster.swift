@@ -22,7 +22,8 @@ final class FleetCluster {
     var random: SeededRandom
     /// The share of requests that are lost, and likewise of responses.
     var lossPercent: UInt64 = 0
-    let scripted = ScriptedCluster(now: 100_000)
+    var scripted = ScriptedCluster(now: 100_000)
+    var highestPosition = 2
     /// The latest first.
     private var events: [(at: UInt64, action: () throws -> Void)] = []
     private var connections: [ObjectIdentifier: Connection] = [:]
@@ -65,7 +66,7 @@ final class FleetCluster {
         scripted.members.max { $0.status.revision < $1.status.revision } ?? scripted.members[0]
     }
 
-    private func serve(_ member: ScriptedMember) {
+    func serve(_ member: ScriptedMember) {
         let http = HTTPFrontEnd(Endpoints(settings: EndpointSettings(version: "", build: "")), member.gateway)
         let consul = ConsulFrontEnd(settings: ConsulSettings(), member.gateway)
         http.serviceOfAgents = consul
@@ -115,20 +116,20 @@ final class FleetCluster {
         _ request: MemberRequest, from address: String, to position: Int, patience: UInt64,
         then finish: @escaping (ServiceResponse?) throws -> Void
     ) {
-        let member = scripted.members[position]
+        let member = positions.firstIndex(of: position).map { scripted.members[$0] }
         var (isOver, opened) = (false, (channel: Channel, port: MemoryPort)?.none)
         let end: (ServiceResponse?) throws -> Void = { [self] response in
             guard !exchange(&isOver, with: true) else { return }
             if let (channel, port) = opened.take() {
                 connections[ObjectIdentifier(channel)] = nil
-                if channel.stage != .closed, port === member.port { port.gateway.close(channel) }
+                if channel.stage != .closed, port === member?.port { port.gateway.close(channel) }
             }
             try finish(response)
         }
         after(patience) { try end(nil) }
         guard !random.chance(percent: lossPercent) else { return }
         after(random.below(5)) { [self] in
-            guard !isOver, !scripted.paused.contains(where: { $0 === member }) else { return }
+            guard !isOver, let member, !scripted.paused.contains(where: { $0 === member }) else { return }
             let channel = member.port.connect(from: Channel.Origin(address: address))
             opened = (channel, member.port)
             connections[ObjectIdentifier(channel)] = Connection { [self] response in
@@ -162,7 +163,9 @@ final class FleetCluster {
     /// - Parameter refusals: the statuses of failure that the caller expects.
     func ask(_ request: MemberRequest, or refusals: [Int] = []) throws -> ServiceResponse {
         var answer: ServiceResponse??
-        send(request, from: "10.9.0.1", to: Int(random.below(3)), patience: 3000) { answer = .some($0) }
+        send(request, from: "10.9.0.1", to: positions[Int(random.below(UInt64(positions.count)))], patience: 3000) {
+            answer = .some($0)
+        }
         while answer == nil { try pass(10) }
         guard let response = answer ?? nil, response.status < 300 || refusals.contains(response.status) else {
             let target = String(decoding: request.target, as: UTF8.self)
@@ -171,8 +174,10 @@ final class FleetCluster {
         return response
     }
 
-    func administer(_ operation: AccessOperation) throws {
-        let call = scripted.send(.write(.access(operation), .none), to: newest, as: .local)
+    func administer(_ operation: AccessOperation) throws { try perform(.access(operation)) }
+
+    func perform(_ operation: Operation) throws {
+        let call = scripted.send(.write(operation, .none), to: newest, as: .local)
         while call.reply == nil { try pass(10) }
         guard case .outcome(let outcome) = call.reply?.result, case .applied = outcome.verdict else {
             throw Violation("\(operation) has failed")

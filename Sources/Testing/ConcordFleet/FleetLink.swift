@@ -1,27 +1,31 @@
 import ConcordAgentCore
+import ConcordBytes
 import ConcordGateway
 import ConcordHTTP
 
 /// One agent's way to the members. It carries out offers and lookups on the network of the run.
 final class FleetLink {
-    private let machine: FleetMachine
+    private let machine: FleetHost
     private let cluster: FleetCluster
     private var roster: MemberRoster<Int>
     private var isFindingSurvivor = false
     /// The services for which the cache may have an answer.
     var askedServices: Set<String> = []
-    private var cache = LookupCache(bytesMax: AgentLimits.cachedBytesMax, ageMaxMilliseconds: 3_600_000)
+    private var cache: LookupCache
 
     /// The system's keep-alives end a connection whose other end has vanished.
     private static let connectionMilliseconds: UInt64 = 16_000
 
-    init(of machine: FleetMachine, _ cluster: FleetCluster) {
+    init(of machine: FleetHost, _ cluster: FleetCluster, staleMilliseconds: UInt64) {
         self.machine = machine
         self.cluster = cluster
-        roster = MemberRoster([0, 1, 2], random: cluster.random.next())
+        roster = MemberRoster(cluster.positions, random: cluster.random.next())
+        cache = LookupCache(bytesMax: AgentLimits.cachedBytesMax, ageMaxMilliseconds: staleMilliseconds)
     }
 
     var current: Int { roster.current }
+
+    func follow(_ urls: [String]) { roster.follow(urls.map { FleetCluster.position(ofName: $0.dropFirst(7)) }) }
 
     func call(_ request: MemberRequest, _ terms: OfferTerms, then finish: @escaping (AgentCall.Answer) throws -> Void) {
         proceed(MemberOffer(terms, to: roster), request, finish)
@@ -92,13 +96,16 @@ final class FleetLink {
         call(.signOfLife, .ofSurvivors) { [self] _ in isFindingSurvivor = false }
     }
 
-    func lookUp(_ request: MemberRequest, then finish: @escaping (Result<AgentLookup.Answer, LinkFailure>) -> Void) {
-        proceed(AgentLookup(request, key: request.target, wait: nil, now: cluster.now), after: nil, finish)
+    func lookUp(
+        _ request: MemberRequest, key: [UInt8], wait: UInt64?,
+        then finish: @escaping (Result<AgentLookup.Answer, LinkFailure>) throws -> Void
+    ) {
+        proceed(AgentLookup(request, key: key, wait: wait, now: cluster.now), after: nil, finish)
     }
 
     private func proceed(
         _ lookup: AgentLookup, after result: AgentCall.Answer?,
-        _ finish: @escaping (Result<AgentLookup.Answer, LinkFailure>) -> Void
+        _ finish: @escaping (Result<AgentLookup.Answer, LinkFailure>) throws -> Void
     ) {
         var lookup = lookup
         switch lookup.next(after: result, roster, &cache, now: cluster.now) {
@@ -106,7 +113,7 @@ final class FleetLink {
             cluster.after(
                 AgentLimits.pollMilliseconds, machine.inProcess { [self] in proceed(lookup, after: nil, finish) })
         case .ask(let request, let terms): call(request, terms) { [self] in proceed(lookup, after: $0, finish) }
-        case .end(let answer): finish(answer)
+        case .end(let answer): cluster.after(0, machine.inProcess { try finish(answer) })
         }
     }
 }

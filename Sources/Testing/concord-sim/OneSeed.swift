@@ -97,7 +97,7 @@ extension SeedResult {
         case .fleet:
             let result = Fleet.run(seed: seed, trace: trace)
             stepsCount = result.changes.count
-            problem = result.problem
+            problem = result.problem ?? MachineLife.run(seed: seed, trace: trace) ?? ProbedHosts.run(seed: seed)
         case .days:
             let result = Days.run(seed: seed, trace: trace)
             stepsCount = result.judged.count

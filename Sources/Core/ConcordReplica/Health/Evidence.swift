@@ -105,7 +105,9 @@ struct SilentInstances: Sendable {
         reviewedAt = now
         hasNews = false
         if census.doubtsSilence(since: clock, clock: clock) {
-            stragglers = (clock...clock + census.lateMilliseconds, now + census.returnMilliseconds)
+            // The doubt may last until just before the next review.
+            let span = census.lateMilliseconds + ReplicaLimits.silenceReviewMilliseconds
+            stragglers = (clock...clock + span, now + census.returnMilliseconds)
         }
         var found: [ServiceInstanceKey] = []
         for (instance, silence) in waiting {

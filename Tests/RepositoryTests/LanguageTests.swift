@@ -13,7 +13,8 @@ import Testing
 
     /// Constructs that use clocks, randomness, I/O, the environment, threads or the per-process hash seed.
     static let effects = [
-        "Date(", "Date.now", "ContinuousClock", "SuspendingClock", "clock_gettime", "gettimeofday", "DispatchTime",
+        "Date()", "timeIntervalSinceNow", "Date.now", "ContinuousClock", "SuspendingClock", "clock_gettime",
+        "gettimeofday", "DispatchTime",
         "SystemRandomNumberGenerator", ".shuffled()", ".shuffle()", ".randomElement()", "UUID(", "arc4random",
         "print(", "debugPrint(", "dump(", "readLine(", "FileManager", "FileHandle", "ProcessInfo", "getenv(",
         "CommandLine.arguments", "DispatchQueue", "Thread(", "pthread_create", "Mutex<", "Atomic<", "async", "await",
@@ -25,6 +26,7 @@ import Testing
 
     /// These files use the client library, on one thread whose tasks the seed orders.
     static let libraryFolder = "Sources/Testing/ConcordSimulator/Library/"
+    static let libraryEffects = ["Mutex<", "async", "await", "Task"]
 
     static let unsafeModules: Set = ["ConcordBytes", "ConcordLinux", "ConcordHTTP2"]
     static let unsafeFiles: Set = [
@@ -168,7 +170,7 @@ import Testing
         return file.code.enumerated().flatMap { index, line in
             var found = effects.filter(line.mentions)
             if file.path == handoverFile { found.removeAll { $0 == "Mutex<" } }
-            if file.path.hasPrefix(libraryFolder) { found.removeAll(where: ["Mutex<", "async", "await"].contains) }
+            if file.path.hasPrefix(libraryFolder) { found.removeAll(where: libraryEffects.contains) }
             if line.mentions(".random(in:") && !line.mentions("using:") { found.append(".random(in:") }
             return found.map { Finding(file.path, line: index + 1, "\($0) in a pure module") }
         }

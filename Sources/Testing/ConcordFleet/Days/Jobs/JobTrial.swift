@@ -28,7 +28,7 @@ package final class JobTrial {
     @discardableResult
     package static func run(seed: UInt64, jobsCount: Int, trace: ((String) -> Void)? = nil) throws -> Int {
         let dice = JobDice(seed: seed)
-        let plans = try (0..<jobsCount).map { try JobPlan("Job\($0)", dice) }
+        let plans = try (0..<jobsCount).map { try MadeUpJob("Job\($0)", dice) }
         var zones: [String: ZoneDatabase] = [:]
         for (position, name) in ["a", "b", "c"].enumerated() {
             zones[name] = ZoneDatabase(plans.flatMap { $0.files[position] })
@@ -54,7 +54,7 @@ package final class JobTrial {
         wall + (member.status.raftStatus.role == .leader ? 0 : skew)
     }
 
-    private func follow(_ plan: JobPlan, at path: String) throws -> Int {
+    private func follow(_ plan: MadeUpJob, at path: String) throws -> Int {
         self.path = path
         job = JobModel(hasOtherFiles: plan.hasOtherFiles)
         guard let times = plan.lines[0].times[0] else { return 0 }

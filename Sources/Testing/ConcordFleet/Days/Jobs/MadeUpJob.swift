@@ -1,7 +1,7 @@
 import ConcordCalendar
 
 /// The lines of one job, and the zone files that the members have for them.
-struct JobPlan {
+struct MadeUpJob {
     /// The job begins with the first.
     private(set) var lines: [JobLine] = []
     /// A change of the clock or the end of a month, shortly before which the job begins.

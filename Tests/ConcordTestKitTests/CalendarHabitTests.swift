@@ -35,11 +35,11 @@ import Testing
         #expect(delays.count == 2 && delays.allSatisfy { (0..<1).contains($0) }, "\(delays)")
     }
 
-    @Test(arguments: 1...UInt64(Sweep.size(8, debug: 1)))
+    @Test(arguments: 1...UInt64(Sweep.size(16, debug: 2)))
     func `a running job outlasts a minute without a quorum, wherever its last renewal fell`(seed: UInt64) async throws {
         try await VirtualCluster.run(seed: seed) { cluster in
             cluster.setDate(Self.midnight)
-            let before = Duration.seconds(39 - 5 * (Int(seed) - 1))
+            let before = Duration.seconds(50 - Int(seed))
             let call = try cluster.process("a").start {
                 try await $0.withLock("/job", on: RunCalendar(cron: "@daily")) { _ in
                     try await cluster.wait(before + .seconds(70))

@@ -48,6 +48,8 @@ enum ClientLimits {
     static let leaseMarginDivisor = 5
     /// A keep-alive that is unanswered after this fraction of the TTL is also sent to the next member.
     static let keepAlivePatienceDivisor = 10
+    /// The same for a long TTL, of which a tenth would be lost after every outage.
+    static let keepAlivePatienceMillisecondsMax: Int64 = 5000
     /// The number of idle leases kept for reuse, so that locking in a loop does not need a new lease each time.
     static let idleLeasesMax = 4
     static let idleLeaseMilliseconds: Int64 = 60_000

@@ -60,7 +60,7 @@ const (
 	// The cluster lets clocks differ by at least a minute, so the time in a request may grow this stale.
 	runStartTimeout = 30 * time.Second
 	// A job on a calendar is rare and often long, so a short outage must neither stop nor skip it.
-	cronTTLDefault = 2 * time.Minute
+	cronTTLDefault = 150 * time.Second
 	cronOutageWait = 10 * time.Minute
 	// RunEach asks at least this often, in case its schedule was changed or forgotten, and this soon after a failure.
 	scheduleSleepMax = 10 * time.Minute

@@ -64,7 +64,7 @@ func (s Schedule) document() object {
 
 // RunOptions are the settings of RunOnce and RunEach.
 type RunOptions struct {
-	// TTL is that of the lock, as in LockOptions. With Cron, the default is two minutes.
+	// TTL is that of the lock, as in LockOptions. With Cron, the default is 150 seconds.
 	TTL time.Duration
 	// Retry also runs the job if the period has had runs, but none has succeeded. Work may then repeat.
 	Retry bool

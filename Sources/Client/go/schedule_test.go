@@ -100,7 +100,7 @@ func TestAnEarlyCallOfACalendarAsksAgainWithoutALease(t *testing.T) {
 	s.expect("DELETE").reply(200, "{}")
 	s.expectNone("POST /v1/leases?")
 	s.at(40)
-	expectEqual(t, s.expect("POST /v1/leases?").grant(leaseID).body, `{"ttl":"120000ms"}`)
+	expectEqual(t, s.expect("POST /v1/leases?").grant(leaseID).body, `{"ttl":"150000ms"}`)
 	s.expect(starts).reply(200, `{"outcome":"skipped","wait_ms":1}`)
 	s.expect("DELETE").reply(200, "{}")
 	expectError(t, receive(t, result, "the result"), errSkipped)

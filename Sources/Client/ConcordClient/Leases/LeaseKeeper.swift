@@ -5,8 +5,8 @@ import Synchronization
 /// Renews leases and cancels scopes whose lease may be about to expire, or whose lock or node is gone. It runs on a
 /// dedicated thread, so a program keeps its locks even if it blocks the whole cooperative thread pool.
 ///
-/// A lease is renewed about three times per TTL. A keep-alive that is unanswered after a tenth of the TTL is also sent
-/// to the next member, in case the first one has stalled.
+/// A lease is renewed about three times per TTL. A keep-alive that is unanswered after a tenth of the TTL, or 5 s, is
+/// also sent to the next member, in case the first one has stalled.
 final class LeaseKeeper: Sendable {
     private let executor: RequestExecutor
     private let jobs = KeeperExecutor()
@@ -71,6 +71,10 @@ final class LeaseKeeper: Sendable {
         return ttl * permille / 1000
     }
 
+    private func patience(_ ttl: Duration) -> Duration {
+        min(ttl / ClientLimits.keepAlivePatienceDivisor, .milliseconds(ClientLimits.keepAlivePatienceMillisecondsMax))
+    }
+
     // MARK: Renewal thread
 
     private func start() {
@@ -128,7 +132,7 @@ final class LeaseKeeper: Sendable {
         for index in state.renewals.indices where state.renewals[index].next <= now {
             let renewal = state.renewals[index]
             due.append((renewal.lease, renewal.member))
-            state.renewals[index].next = now + renewal.lease.pace / ClientLimits.keepAlivePatienceDivisor
+            state.renewals[index].next = now + patience(renewal.lease.pace)
             state.renewals[index].member = (renewal.member + 1) % executor.ring.count
         }
         state.inFlight += due.count

@@ -68,7 +68,7 @@ extension ConcordClient {
     @discardableResult
     public func withLock<Result>(
         _ path: String, on calendar: RunCalendar, for time: String? = nil, retries: Bool = false,
-        ttl: Duration = .seconds(120), wait: Duration? = nil, isolation: isolated (any Actor)? = #isolation,
+        ttl: Duration = .seconds(150), wait: Duration? = nil, isolation: isolated (any Actor)? = #isolation,
         _ body: (ConcordRun) async throws -> sending Result
     ) async throws -> sending Result? {
         var job = try JobRequest(path, on: calendar)
@@ -88,7 +88,7 @@ extension ConcordClient {
     ///   - onError: gets the errors of `body`, and those of the cluster after which the call goes on.
     /// - Throws: `cancelled`; or an error that will not pass, such as `invalidRequest` or `forbidden`.
     public func runEach(
-        _ path: String, on calendar: RunCalendar, retries: Bool = false, ttl: Duration = .seconds(120),
+        _ path: String, on calendar: RunCalendar, retries: Bool = false, ttl: Duration = .seconds(150),
         isolation: isolated (any Actor)? = #isolation, onError: (any Error) -> Void = { _ in },
         _ body: (ConcordRun) async throws -> Void
     ) async throws {

@@ -13,7 +13,7 @@ extension ToolDeclaration {
     static let ttl = Flag(
         "ttl", .duration(in: leaseTTLs), default: "10s",
         help: "The lease's time to live. It limits how long the command survives a cluster outage, and how long the "
-            + "lock stays held if this machine crashes. Use minutes for long jobs. With --cron, the default is 2m.")
+            + "lock stays held if this machine crashes. Use minutes for long jobs. With --cron, the default is 150s.")
     static let hold = OptionalFlag(
         "hold", .duration(in: leaseTTLs),
         help: "Keep the lock until this long after its grant, even if the command exits sooner.")

@@ -42,7 +42,7 @@ extension ToolDeclaration {
             + "for this time. Work may then repeat.")
 
     /// The TTL with --cron. The command then survives a minute without the cluster.
-    fileprivate static let calendarTTL = Duration.seconds(120)
+    fileprivate static let calendarTTL = Duration.seconds(150)
 }
 
 extension ValueParser where Value == Schedule.Length {

@@ -114,7 +114,7 @@ class Client(_Base):
 
         The run is recorded as a failure if `job` raises, except by `sys.exit(0)`. With `retry`, the job runs unless it
         has had a success. The wait for a held lock ends after `wait`, or when the run can no longer start. `ttl` is
-        10 s, with `cron` 120 s.
+        10 s, with `cron` 150 s.
         """
         _check_function(job, may_be_async=False)
         runs = _schedules.Job(path, _schedules.timetable(period, offset, cron, zone, late), retry, ttl, wait)

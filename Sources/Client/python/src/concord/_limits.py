@@ -54,7 +54,7 @@ START_MAX = 30.0
 # No member grants a run earlier than this before its period.
 EARLY_MAX = 60.0
 # With these, a calendar's job outlasts a restart of the whole cluster.
-CALENDAR_TTL = 120.0
+CALENDAR_TTL = 150.0
 CALENDAR_OUTAGE_MAX = 600.0
 # A long wait for an occurrence asks again after this time, in case a zone's rules have changed.
 CALENDAR_PAUSE_MAX = 600.0

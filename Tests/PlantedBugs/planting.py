@@ -65,7 +65,8 @@ def copy(directory, changed, switch=SWITCH):
         changed = {file: importing_switch(text) for file, text in changed.items()}
         # The calendar depends on no module, and could not import the switch.
         manifest = (bugs.REPOSITORY / "Package.swift").read_text()
-        changed["Package.swift"] = manifest.replace('module("ConcordCalendar")', 'module("ConcordCalendar", ["ConcordBytes"])')
+        changed["Package.swift"] = manifest.replace(
+            'module("ConcordCalendar")', 'module("ConcordCalendar", ["ConcordBytes"])')
     changed = {switch: SWITCH_TEXT, **changed}
     listed = subprocess.run(
         ["git", "ls-files", "-z"], cwd=bugs.REPOSITORY, capture_output=True, text=True, check=True)

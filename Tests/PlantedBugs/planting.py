@@ -85,7 +85,9 @@ def copy(directory, changed, switch=SWITCH):
 
 
 def importing_switch(text):
-    return text if re.search(r"(?m)^(package )?import ConcordBytes$", text) else "import ConcordBytes; " + text
+    if re.search(r"(?m)^(package |public )?import ConcordBytes$", text):
+        return text
+    return ("public " if "@inlinable" in text else "") + "import ConcordBytes; " + text
 
 
 def build(directory, product, check=False, **options):

@@ -48,9 +48,11 @@ extension MachineLife {
         let isAwaited = exit == .pause || exit == .leave || chance(50)
         note("\(exit)")
         if isAwaited {
-            try expect(in: exit == .shutdown || exit == .leave ? 200 : ttl + 1500) {
-                model.isAway = true
-                try go(exit)
+            try auditIndex {
+                try expect(in: exit == .shutdown || exit == .leave ? 200 : ttl + 1500) {
+                    model.isAway = true
+                    try go(exit)
+                }
             }
             if exit == .leave { try expect(in: 0, .nothing, stayAway) }
             try audit()

@@ -60,14 +60,16 @@ extension MachineLife {
 
     /// A blocked query would sleep through a change that does not move the index.
     func auditIndex(across step: () throws -> Void) throws {
-        guard let service = drawAny(wanted)?.service else { return try step() }
-        let target = "/v1/health/service/\(service.name)"
-        let before = try askMember(.get, target)
+        var targets = ["/v1/catalog/nodes", "/v1/catalog/services", "/v1/health/state/any"]
+        if let service = drawAny(wanted)?.service { targets.append("/v1/health/service/\(service.name)") }
+        let earlier = try targets.map { try askMember(.get, $0) }
         try step()
-        let after = try askMember(.get, target)
-        let indexes = [before, after].map { $0.number(ofHeader: "X-Consul-Index") }
-        guard indexes[0] == indexes[1], before.body != after.body else { return }
-        throw Violation("\(target) has changed, but its index has not")
+        for (target, before) in zip(targets, earlier) {
+            let after = try askMember(.get, target)
+            let indexes = [before, after].map { $0.number(ofHeader: "X-Consul-Index") }
+            guard indexes[0] == indexes[1], before.body != after.body else { continue }
+            throw Violation("\(target) has changed, but its index has not")
+        }
     }
 
     private func criticalChecks(of service: DrawnService) throws -> [String] {

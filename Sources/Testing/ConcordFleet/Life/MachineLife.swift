@@ -113,9 +113,10 @@ package final class MachineLife {
             if member.status.revision > judge.revision { try judge.follow(member.replica.state, towards: wanted) }
         }
         try expect { try startAgent() }
-        // The leader must also look after a cluster that has no checks at all.
-        if chance(20) {
-            try expect { try register(DrawnService(name: "api", isConsul: false, port: author.newPort())) }
+        // The leader must also look after a cluster that has no checks at all, or no services.
+        if chance(40) {
+            let service = DrawnService(name: "api", isConsul: false, port: author.newPort())
+            if chance(50) { try expect { try register(service) } }
             try beAbsent(by: .pause)
         }
         try expect {

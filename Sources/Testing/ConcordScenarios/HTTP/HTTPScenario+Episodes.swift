@@ -74,6 +74,7 @@ extension HTTPScenario {
             Episode("watchers at the same revision share their encoded events", onStub(shareEvents)),
             Episode("readers at the same offset share their encoded messages", onStub(shareMessages)),
             Episode("watches are served in order, for 2 ms a turn", onStub(serveInTurns)),
+            Episode(also: "a change that wakes many watches is not overtaken by the next", onStub(overtakeSweep)).large,
             Episode("a change is not lost while a job encodes a state", onStub(encodeStates)),
             Episode("a watcher learns that there is no leader", onStub { try self.reportOutage($0) }),
         ]

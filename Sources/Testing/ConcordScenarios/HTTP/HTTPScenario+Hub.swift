@@ -32,12 +32,12 @@ extension HTTPScenario {
     }
 
     /// Tells the stub's hub what `write` changes.
-    private func note(on stub: Stub, _ write: () throws -> Void) throws {
+    private func note(on stub: Stub, namingSubjects: Bool = false, _ write: () throws -> Void) throws {
         // The replica reports its changes only while somebody watches.
         let (observer, _) = (Stub(gateway), try watch("path=/a"))
         try write()
         guard var changes = observer.changes else { throw Violation("a write changes nothing") }
-        changes.subjects = nil
+        if !namingSubjects { changes.subjects = nil }
         stub.gateway.member = MemberView(status: cluster.status)
         stub.hub.note(changes)
     }
@@ -82,6 +82,24 @@ extension HTTPScenario {
         try note(on: stub) { try ask(request, reply) }
         stub.journal.didEncode = { [stopwatch] in stopwatch.nanoseconds += 1_000_000 }
         for range in [0..<3, 3..<6, 6..<8] { try serve(stub, encoding: nodes[range].map(\.path)) }
+    }
+
+    /// A turn wakes at most 4,096 groups. The last one's subject changes again before or after its turn has come.
+    func overtakeSweep(_ stub: Stub) throws {
+        for number in 0..<4096 {
+            let encoder = StubEncoder(name: "\(number)", subject: .node(Key(text: "/idle")), journal: stub.journal)
+            begin(encoder, after: revision, on: stub)
+        }
+        let encoder = StubEncoder(name: "last", subject: .subtree(.root), journal: stub.journal)
+        let (last, before) = (begin(encoder, after: revision, on: stub), revision)
+        func serveAll() { while stub.hub.nextDeadline == 0 { stub.hub.serve(cluster.state) } }
+        serveAll()
+        try note(on: stub) { _ = try store(1) }
+        for _ in 0..<fork(among: [1, 0, 2]) { stub.hub.serve(cluster.state) }
+        try note(on: stub, namingSubjects: true) { _ = try store(1) }
+        serveAll()
+        let sent = String(decoding: last.output.take(last.output.count), as: UTF8.self)
+        try require(sent == "\(before + 1)\(before + 2)", "after \(before), the last of many watches gets \(sent)")
     }
 
     /// One job encodes states at a time, and stops after 32 MiB. A change during a job is not lost.

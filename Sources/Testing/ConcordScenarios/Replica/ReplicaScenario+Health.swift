@@ -15,7 +15,25 @@ extension ReplicaScenario {
             Episode("a status changes after enough rounds in a row, and flapping doubles them", countStreaks),
             Episode("a silent voter is skipped in the next rounds", skipSilentVoter),
             Episode("a reported check fails after its TTL, and its instance is removed on time", reportChecks),
+            Episode(also: "a lagging member does not take a new report for a repeated one", reportAtLaggingMember),
         ]
+    }
+
+    private func reportAtLaggingMember() throws {
+        let (leader, followers) = try form()
+        func report(_ status: HealthStatus) -> Operation {
+            .service(.report(instance(0), CheckReport(check: "c", status: status)))
+        }
+        let (known, missed): (HealthStatus, HealthStatus) =
+            random.chance(percent: 50) ? (.passing, .failing) : (.failing, .passing)
+        try apply(registration(0, .reported(ttlMilliseconds: rotate(nil, 60_000))), at: leader)
+        try apply(report(known), at: followers[0])
+        cluster.cutOff = [followers[0]]
+        try apply(report(missed), at: leader)
+        let call = try sendSingly([.write(report(known), .none)], to: followers[0])[0]
+        cluster.cutOff = []
+        try expect(call, "applied", after: 0...2000)
+        try expect(status(0, at: leader), known, "the status after the last report")
     }
 
     private static func probe(timeout: UInt64) -> Probe {

@@ -15,7 +15,21 @@ extension ReplicaScenario {
             Episode("leases and nodes expire in the order of their deadlines", expireInOrder),
             Episode("a renewal holds an expiry back, or waits for one that is proposed", renewLate),
             Episode("a stalled leader does not count the stall against leases", pauseLease),
+            Episode(also: "a new leader does not start an evicted lease again", evictBeforeHandOver),
         ]
+    }
+
+    private func evictBeforeHandOver() throws {
+        let (leader, followers) = try form()
+        let (granted, left) = (random.draw(from: [2000, 60_000]) as UInt64, 1000 + 100 * random.below(5))
+        let lease = try grant(granted, at: leader)
+        if rotate(true, false) { try expect(cluster.send(renewal(lease), to: leader), "answer") }
+        try cluster.pass(300)
+        try apply(.lease(.evict(lease, ttlMilliseconds: left)), at: leader)
+        try cluster.pass(400)
+        try makeLeader(followers[0])
+        let end = left + left * 3 / 100 + 1 - 400
+        try expect("the expiry", in: end...end + 2) { followers[0].replica.state.leasesCount == 0 }
     }
 
     private func expireLease() throws {

@@ -45,6 +45,19 @@ extension ZooKeeperEpisode {
         write(Write(.create, "/w"), on: other)
     }
 
+    /// A change takes several turns to announce, although it has fired the member's last watches.
+    func announceInTurns() throws {
+        let links = try (0..<33 + random.below(40)).map { _ in try connect() }
+        write(Write(.create, "/a"), on: links[0])
+        try check()
+        for link in links { read(.exists, "/a", watches: true, on: link) }
+        try check()
+        surroundings.stride = 4_000_000
+        write(Write(.setData, "/a"), on: links[0])
+        try check()
+        surroundings.stride = 0
+    }
+
     /// A read that visits the 4,000 ephemeral children of `/a` counts as several in the work of a turn.
     func spreadCostlyReads(on link: Link) throws {
         let cases: [(ZooKeeperCall, path: String, reply: [UInt8], count: Int, perTurn: Int)] = [

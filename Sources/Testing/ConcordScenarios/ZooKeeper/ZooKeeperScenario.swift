@@ -65,6 +65,7 @@ final class ZooKeeperScenario: Scenario {
                 "a turn reads and answers a bounded number of requests", play(Stage.floodWithRequests, isHeavy: true)),
             Episode("a multi has at most 65,536 operations and 6 MiB", play(Stage.sendLargeMulti, isHeavy: true)),
             Episode("the worker reads a burst of more than 2,000 changes", play(Stage.changeInBursts, isHeavy: true)),
+            Episode(also: "the last watches are announced to the end", play(Stage.announceInTurns, isHeavy: true)),
         ]
     }
 

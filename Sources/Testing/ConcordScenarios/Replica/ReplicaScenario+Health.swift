@@ -21,11 +21,11 @@ extension ReplicaScenario {
 
     private func reportAtLaggingMember() throws {
         let (leader, followers) = try form()
-        func report(_ status: HealthStatus) -> Operation {
+        func report(_ status: CheckStatus) -> Operation {
             .service(.report(instance(0), CheckReport(check: "c", status: status)))
         }
-        let (known, missed): (HealthStatus, HealthStatus) =
-            random.chance(percent: 50) ? (.passing, .failing) : (.failing, .passing)
+        let (known, missed): (CheckStatus, CheckStatus) =
+            chance(50) ? (.passing, .failing) : (.failing, .passing)
         try apply(registration(0, .reported(ttlMilliseconds: rotate(nil, 60_000))), at: leader)
         try apply(report(known), at: followers[0])
         cluster.cutOff = [followers[0]]

@@ -21,7 +21,7 @@ extension ReplicaScenario {
 
     private func evictBeforeHandOver() throws {
         let (leader, followers) = try form()
-        let (granted, left) = (random.draw(from: [2000, 60_000]) as UInt64, 1000 + 100 * random.below(5))
+        let (granted, left) = (pick(2000, 60_000) as UInt64, 1000 + 100 * random.below(5))
         let lease = try grant(granted, at: leader)
         if rotate(true, false) { try expect(cluster.send(renewal(lease), to: leader), "answer") }
         try cluster.pass(300)

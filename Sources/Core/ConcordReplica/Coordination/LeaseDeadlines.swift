@@ -17,7 +17,7 @@ struct LeaseDeadlines: Sendable {
     }
 
     var count: Int { deadlines.count }
-    private var time: UInt64 { clock.time }
+    var time: UInt64 { clock.time }
 
     mutating func advance(to now: UInt64) { clock.advance(to: now) }
 

@@ -65,6 +65,9 @@ struct LeaseExpiry: Sendable {
 
     mutating func pollCompleted() { deadlines.pollCompleted() }
 
+    /// The time that has counted against leases in this term.
+    var time: UInt64 { deadlines.time }
+
     /// The time until the earliest possible expiry.
     var untilNext: UInt64? { deadlines.untilNext }
 

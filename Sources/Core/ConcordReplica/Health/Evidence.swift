@@ -48,7 +48,8 @@ struct AgentCensus: Sendable {
                 endedAt.append(stored.changedAt)
                 continue
             }
-            if min(watchedMilliseconds, remaining(lease) ?? 0) >= ttl / 2 { heardCount += 1 } else { lateCount += 1 }
+            let isHeard = watchedMilliseconds >= ttl / 2 && remaining(lease) ?? 0 > Self.left(whenLate: ttl)
+            if isHeard { heardCount += 1 } else { lateCount += 1 }
         }
         endedAt.sort()
     }
@@ -57,7 +58,10 @@ struct AgentCensus: Sendable {
     var returnMilliseconds: UInt64 { longestTTL }
 
     /// The most that a machine which counts as late has left of its lease.
-    var lateMilliseconds: UInt64 { longestTTL / 2 }
+    var lateMilliseconds: UInt64 { Self.left(whenLate: longestTTL) }
+
+    /// This includes the margin of a lease, which would otherwise pass for a renewal.
+    private static func left(whenLate ttl: UInt64) -> UInt64 { LeaseOperation.lifetime(ofTTL: ttl) - ttl / 2 }
 
     /// Machines that fell silent well before this one say nothing about it. After the grace, any agent is proof enough.
     func doubtsSilence(since start: UInt64, clock: UInt64) -> Bool {

@@ -75,7 +75,7 @@ extension Replica {
     }
 
     private mutating func reviewSilentMachines() {
-        let watched = now - (healthMonitor?.beganAt ?? now)
+        let watched = min(now - (healthMonitor?.beganAt ?? now), leaseExpiry.time)
         let census = AgentCensus(state.machines, watchedMilliseconds: watched, remaining: leaseExpiry.remaining)
         healthMonitor?.review(census, clock: raftPosition.clusterClock, now: now)
     }

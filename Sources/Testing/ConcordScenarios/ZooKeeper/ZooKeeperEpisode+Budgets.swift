@@ -47,12 +47,12 @@ extension ZooKeeperEpisode {
 
     /// A change takes several turns to announce, although it has fired the member's last watches.
     func announceInTurns() throws {
-        let links = try (0..<pick(70, 100, 130)).map { _ in try connect() }
+        let links = try (0..<pick(170, 200)).map { _ in try connect() }
         write(Write(.create, "/a"), on: links[0])
         try check()
         for link in links { read(.exists, "/a", watches: true, on: link) }
         try check()
-        surroundings.stride = 2_000_000
+        surroundings.stride = 1_000_000
         write(Write(.setData, "/a"), on: links[0])
         try check()
         surroundings.stride = 0

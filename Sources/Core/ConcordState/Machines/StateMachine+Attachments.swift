@@ -110,7 +110,8 @@ extension StateMachine {
         let hasMoved = old.map { $0.machine.address != new.machine.address } ?? false
         if hasOwners, isOwn, hasMoved, let old { instance.move(from: old.machine.address, to: new.machine.address) }
         // The replies about an instance show its machine too.
-        let looksDifferent = hasMoved || old?.lease != new.lease || old?.machine.metadata != new.machine.metadata
+        let hasReturned = old?.lease != new.lease || old?.isPresent != new.isPresent
+        let looksDifferent = hasMoved || hasReturned || old?.machine.metadata != new.machine.metadata
         if instance.value != before.value || looksDifferent { rewrite(instance, change) }
     }
 }

@@ -62,7 +62,10 @@ extension MachineLife {
             if !isAwaited { try go(exit) }
             if exit != .pause { host.killAgent() }
             try cluster.pass(cluster.random.below(ttl / 2))
-            for check in checksThatRun where chance(30) { model.health[check.target] = otherStatus(of: check) }
+            // Checks that go on from their old statuses change at their own pace, so two could list an instance between.
+            for check in checksThatRun.filter({ _ in chance(30) }).prefix(isAwaited ? .max : 1) {
+                model.health[check.target] = otherStatus(of: check)
+            }
             if isAwaited, chance(50) {
                 let lost = wanted.filter { _ in chance(60) }
                 lose(lost, isAgentKept: exit == .pause)
@@ -74,12 +77,14 @@ extension MachineLife {
             model.departure = nil
             let moves = chance(25)
             if moves { move() }
-            if exit == .pause {
-                try host.resume()
-            } else {
-                try startAgain(mustBoot: exit == .shutdown, mayChangeID: !isAwaited && !moves)
+            try auditIndex {
+                if exit == .pause {
+                    try host.resume()
+                } else {
+                    try startAgain(mustBoot: exit == .shutdown, mayChangeID: !isAwaited && !moves)
+                }
+                if isAwaited { try auditReturn() }
             }
-            if isAwaited { try auditReturn() }
         }
     }
 

@@ -33,8 +33,8 @@ struct MadeUpJob {
         let other = DrawnCron(around: local, dice)
         if Set(other.hours.values) != Set(cron.hours.values) { lines.append(JobLine(other, in: names, zones)) }
         guard !hasOtherFiles else { return }
-        let far = [DrawnZone?](
-            repeating: DrawnZone(offset: zone.firstOffset + dice.draw([-420, -45, 45, 420])), count: 3)
+        let offset = min(zone.firstOffset + dice.draw([-420, -45, 45, 420]), 18 * 60)
+        let far = [DrawnZone?](repeating: DrawnZone(offset: offset), count: 3)
         try add(far, as: ["Far/\(name)"])
         lines.append(JobLine(cron, in: ["Far/\(name)"], far))
         addPeriods(dice)

@@ -176,7 +176,7 @@ package final class ClusterSimulation {
         neighbourhood?.end()
         recordCoverage()
         if plan.kind == .tree, !plan.hasSites { runComponentTrials() }
-        if plan.kind == .library { for what in ProgramTrial.run(seed: plan.seed) { problem(what) } }
+        if plan.kind == .library { for what in ProgramTrial.run(seed: plan.seed, trace: trace) { problem(what) } }
     }
 
     private func runComponentTrials() {

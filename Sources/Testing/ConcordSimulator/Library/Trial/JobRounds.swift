@@ -116,6 +116,7 @@ struct JobRounds: Sendable {
     private func work(_ run: ConcordRun, in number: Int, isLoop: Bool) async throws {
         let fates: [Fate] = [.succeeds, .succeeds, .succeedsInOutage, .fails, .fails, .losesLease]
         let fate = trial.draw(fates + (isLoop ? [] : [.isInterrupted]))
+        cluster.note("a run begins, which \(fate)")
         attempts.value.append(Attempt(process: number, run: run, began: cluster.date + leaderLead.value, fate: fate))
         try await cluster.wait(.milliseconds(trial.below(300)))
         switch fate {
@@ -137,6 +138,7 @@ struct JobRounds: Sendable {
             .nothing, .nothing, .leaderDies, .outage, .lostAnswers, .lostAnswers, .heldLock, .wrongClock,
         ]
         let fault = trial.draw(faults + (isLoop ? [.leaderAhead, .leaderAhead] : []))
+        cluster.note("a round in \(mode) \(retries ? "with" : "without") retries meets \(fault)")
         let marks = processes.map(\.events.count)
         attempts.value = []
         errors.value = []

@@ -25,23 +25,27 @@ final class ProgramTrial: Sendable {
     private let random: Cell<SeededRandom>
     private let ledgers = Cell<[EventLedger]>([])
 
+    /// - Parameter trace: gets the events of each part that fails.
     /// - Returns: the problems.
-    static func run(seed: UInt64) -> [String] {
+    static func run(seed: UInt64, trace: ((String) -> Void)?) -> [String] {
         let parts: [(name: String, body: @Sendable (ProgramTrial) async throws -> Void)] = [
             ("jobs", { try await JobRounds($0).run() }), ("events", { try await $0.sufferOutages() }),
             ("a hold", { try await $0.holdLock() }), ("a registration", { try await RegistrationRounds($0).run() }),
         ]
         var random = SeededRandom(seed: seed ^ 0x5052_4F47)
         return parts.compactMap { name, body in
+            let latest = Cell<VirtualCluster?>(nil)
             do {
                 let members = random.chance(percent: 25) ? 3 : 1
                 try VirtualCluster.runBlocking(seed: random.next(), members: members, timeLimit: .seconds(600)) {
+                    latest.value = $0
                     let trial = ProgramTrial($0)
                     try await body(trial)
                     if let problem = trial.ledgers.value.flatMap(\.problems).first { throw Violation(problem) }
                 }
                 return nil
             } catch {
+                for event in latest.value?.trace ?? [] { trace?("\(event)") }
                 return "in the trial of \(name): \(error is TimeLimitExceeded ? "it never ends" : "\(error)")"
             }
         }

@@ -153,9 +153,11 @@ struct JobRounds: Sendable {
         var endings: [String] = []
         for task in calls.value { endings.append(try await task.value) }
         try await disturbance?.value
+        // Only two calls wait for the lock if they are over a minute late.
+        let triesCount = fault == .heldLock && !isNamed && age > 60 ? min(processes.count, 2) : processes.count
         try await trial.expect("the job has run after \(fault)", within: .seconds(30)) {
             let made = attempts.value
-            return !made.isEmpty && (!retries || made.contains(where: \.hasSucceeded) || made.count >= processes.count)
+            return !made.isEmpty && (!retries || made.contains(where: \.hasSucceeded) || made.count >= triesCount)
         }
         // A run that should not start gets the time to do so.
         try await cluster.wait(.milliseconds(1500))

@@ -50,6 +50,7 @@ extension EtcdScenario {
             try require(granted != 0, "the cluster has chosen no new id for a lease")
             try apply(.grant(id: granted, seconds: seconds))
             facts.leases[granted] = (seconds, cluster.replicaTime)
+            facts.loggedStarts[granted] = (cluster.replicaTime, false)
             facts.grants.append(granted)
             return granted
         }
@@ -68,6 +69,7 @@ extension EtcdScenario {
     private func endLease(_ id: Int64) throws {
         try apply(.revoke(id: id))
         facts.leases[id] = nil
+        facts.loggedStarts[id] = nil
         facts.grants.removeAll { $0 == id }
     }
 
@@ -85,7 +87,7 @@ extension EtcdScenario {
                 return try expectEnd(status, of: exchange)
             }
             for id in ids {
-                facts.leases[id]?.since = cluster.replicaTime
+                renew(id)
                 try expect(header().with(2, "ID", id).with(3, "TTL", facts.leases[id]?.seconds ?? 0), on: exchange)
             }
             guard exchange.status == nil else { return try expectEnd(.ok, of: exchange) }
@@ -94,6 +96,13 @@ extension EtcdScenario {
             ids = chance(50) ? drawIDs() : []
             exchange.link.send(encode(messages(ids), for: exchange.link), on: exchange, isLast: chance(70))
         }
+    }
+
+    private func renew(_ id: Int64) {
+        let now = cluster.replicaTime
+        facts.leases[id]?.since = now
+        guard let logged = facts.loggedStarts[id], !logged.isRenewed || now > logged.time else { return }
+        facts.loggedStarts[id] = facts.leases[id]?.seconds ?? 0 > 300 ? (now + 55_000, true) : nil
     }
 
     private func describeLease(_ id: Int64, withKeys: Bool) throws {

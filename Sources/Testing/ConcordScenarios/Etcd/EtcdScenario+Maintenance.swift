@@ -78,10 +78,13 @@ extension EtcdScenario {
         }
     }
 
-    /// A new leader starts every lease anew.
+    /// A new leader starts every lease anew, as far as its logged deadline allows.
     private func moveLeader() throws {
         // The transfer may take a heartbeat, in which no lease must be due.
-        while facts.leases.values.contains(where: { $0.seconds < 60 }) { try ageLeases(ticksCount: 1) }
+        func endsSoon(_ lease: (seconds: Int64, since: UInt64)) -> Bool {
+            lease.seconds * 1000 < Int64(cluster.replicaTime - lease.since) + 10_000
+        }
+        while facts.leases.values.contains(where: endsSoon) { try ageLeases(ticksCount: 1) }
         let (target, before) = (random.draw(from: memberIDs + [9]), leaderID)
         try call(.maintenance("MoveLeader"), WireMessage().with(1, "targetID", unsigned: target)) { exchange in
             try users.requireRoot(caller)
@@ -89,7 +92,9 @@ extension EtcdScenario {
             for _ in 0..<3 where exchange.status == nil { try cluster.tick() }
             try require(leaderID == target, "\(leaderID) leads after a transfer to \(target)")
             audit(exchange, "ok")
-            for id in facts.grants where target != before { facts.leases[id]?.since = cluster.replicaTime }
+            for id in facts.grants where target != before {
+                facts.leases[id]?.since = min(cluster.replicaTime, facts.loggedStarts[id]?.time ?? .max)
+            }
             // The answer may come before the new leader's first entry.
             let term = exchange.next.messages(1, "header").first?.number(4, "raft_term") ?? 0
             return header(term: term + 1 == cluster.status.epoch.rawValue ? UInt64(term) : nil)

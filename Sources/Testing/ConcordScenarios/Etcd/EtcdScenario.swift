@@ -38,6 +38,8 @@ final class EtcdScenario: Scenario {
         var settings: [Setting: UInt64] = [:]
         /// The seconds of each lease, and when they began.
         var leases: [Int64: (seconds: Int64, since: UInt64)] = [:]
+        /// A new leader counts these leases from no later than this time, because the log has their deadlines.
+        var loggedStarts: [Int64: (time: UInt64, isRenewed: Bool)] = [:]
         /// The ids of those leases, oldest first.
         var grants: [Int64] = []
         var alarms: Set<UInt64> = []

@@ -93,7 +93,8 @@ extension EtcdScenario {
             try require(leaderID == target, "\(leaderID) leads after a transfer to \(target)")
             audit(exchange, "ok")
             for id in facts.grants where target != before {
-                facts.leases[id]?.since = min(cluster.replicaTime, facts.loggedStarts[id]?.time ?? .max)
+                let start = min(cluster.replicaTime, facts.loggedStarts[id]?.time ?? .max)
+                facts.leases[id]?.since = start
             }
             // The answer may come before the new leader's first entry.
             let term = exchange.next.messages(1, "header").first?.number(4, "raft_term") ?? 0

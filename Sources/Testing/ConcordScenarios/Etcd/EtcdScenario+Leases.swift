@@ -50,7 +50,7 @@ extension EtcdScenario {
             try require(granted != 0, "the cluster has chosen no new id for a lease")
             try apply(.grant(id: granted, seconds: seconds))
             facts.leases[granted] = (seconds, cluster.replicaTime)
-            facts.loggedStarts[granted] = (cluster.replicaTime, false)
+            facts.loggedStarts[granted] = cluster.replicaTime
             facts.grants.append(granted)
             return granted
         }
@@ -101,8 +101,8 @@ extension EtcdScenario {
     private func renew(_ id: Int64) {
         let now = cluster.replicaTime
         facts.leases[id]?.since = now
-        guard let logged = facts.loggedStarts[id], !logged.isRenewed || now > logged.time else { return }
-        facts.loggedStarts[id] = facts.leases[id]?.seconds ?? 0 > 300 ? (now + 55_000, true) : nil
+        guard now > facts.loggedStarts[id] ?? .max else { return }
+        facts.loggedStarts[id] = facts.leases[id]?.seconds ?? 0 > 300 ? now + 55_000 : nil
     }
 
     private func describeLease(_ id: Int64, withKeys: Bool) throws {

@@ -93,7 +93,7 @@ extension EtcdScenario {
             try require(leaderID == target, "\(leaderID) leads after a transfer to \(target)")
             audit(exchange, "ok")
             for id in facts.grants where target != before {
-                let start = min(cluster.replicaTime, facts.loggedStarts[id]?.time ?? .max)
+                let start = min(cluster.replicaTime, facts.loggedStarts[id] ?? .max)
                 facts.leases[id]?.since = start
             }
             // The answer may come before the new leader's first entry.

@@ -39,7 +39,7 @@ final class EtcdScenario: Scenario {
         /// The seconds of each lease, and when they began.
         var leases: [Int64: (seconds: Int64, since: UInt64)] = [:]
         /// A new leader counts these leases from no later than this time, because the log has their deadlines.
-        var loggedStarts: [Int64: (time: UInt64, isRenewed: Bool)] = [:]
+        var loggedStarts: [Int64: UInt64] = [:]
         /// The ids of those leases, oldest first.
         var grants: [Int64] = []
         var alarms: Set<UInt64> = []

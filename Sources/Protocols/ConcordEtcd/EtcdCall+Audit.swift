@@ -46,8 +46,8 @@ extension EtcdCall {
     /// - Parameter key: names one watch of a stream.
     func audit(denial: GRPCStatus, of key: [UInt8]? = nil) {
         guard gateway.isAuditing else { return }
-        if let key { subject = key }
         var entry = auditEntry
+        if let key { entry.path = EtcdCall.shown(key) }
         (entry.result, entry.isDenial) = ("\(denial.code)", true)
         gateway.audit(entry)
     }

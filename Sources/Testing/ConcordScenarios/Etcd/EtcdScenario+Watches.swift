@@ -118,8 +118,7 @@ extension EtcdScenario {
         if stream.taken.contains(id), id != 0 { reason = "mvcc: duplicate watch ID provided on the WatchStream" }
         if watch.range.isEmpty { reason = "mvcc: watcher range is empty" }
         if let denial = denial(of: watch, on: stream) {
-            stream.exchange.subject = watch.range.key
-            audit(stream.exchange, denial.name, isDenial: true)
+            audit(denial, of: watch, on: stream)
             reason = denial.goText
         }
         if let reason {
@@ -147,6 +146,13 @@ extension EtcdScenario {
         } catch {
             return error as? EtcdStatus
         }
+    }
+
+    /// The end of the stream does not name the watch again.
+    private func audit(_ denial: EtcdStatus, of watch: EtcdWatchStream.Watch, on stream: EtcdWatchStream) {
+        stream.exchange.subject = watch.range.key
+        audit(stream.exchange, denial.name, isDenial: true)
+        stream.exchange.subject = []
     }
 
     // MARK: Responses
@@ -217,8 +223,7 @@ extension EtcdScenario {
         if let denial = denial(of: watch, on: stream), !due.isEmpty {
             stream.live[id] = nil
             stream.taken.remove(id)
-            stream.exchange.subject = watch.range.key
-            audit(stream.exchange, denial.name, isDenial: true)
+            audit(denial, of: watch, on: stream)
             return start.with(4, "canceled", true).with(6, "cancel_reason", text: denial.goText)
         }
         let count = response.messages(11, "events").count

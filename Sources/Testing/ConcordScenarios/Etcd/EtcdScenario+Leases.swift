@@ -101,8 +101,11 @@ extension EtcdScenario {
     private func renew(_ id: Int64) {
         let now = cluster.replicaTime
         facts.leases[id]?.since = now
-        guard now > facts.loggedStarts[id] ?? .max else { return }
-        facts.loggedStarts[id] = facts.leases[id]?.seconds ?? 0 > 300 ? now + 55_000 : nil
+        if facts.leases[id]?.seconds ?? 0 <= 300 {
+            facts.loggedStarts[id] = nil
+        } else if now > facts.loggedStarts[id] ?? .max {
+            facts.loggedStarts[id] = now + 55_000
+        }
     }
 
     private func describeLease(_ id: Int64, withKeys: Bool) throws {

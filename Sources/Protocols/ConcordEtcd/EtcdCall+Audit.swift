@@ -10,7 +10,7 @@ extension EtcdCall {
     var shownSubject: String { EtcdCall.shown(subject) }
 
     func auditEntry(of body: ReplicaRequest.Body) -> AuditEntry? {
-        var entry = auditEntry
+        var entry = auditEntry(about: subject)
         switch body {
         case .write(.etcd(.transaction(let transaction)), _, _) where method == .txn || method == .deleteRange:
             transaction.forEachStep { step in
@@ -46,14 +46,14 @@ extension EtcdCall {
     /// - Parameter key: names one watch of a stream.
     func audit(denial: GRPCStatus, of key: [UInt8]? = nil) {
         guard gateway.isAuditing else { return }
-        var entry = auditEntry
-        if let key { entry.path = EtcdCall.shown(key) }
+        var entry = auditEntry(about: key ?? subject)
         (entry.result, entry.isDenial) = ("\(denial.code)", true)
         gateway.audit(entry)
     }
 
-    private var auditEntry: AuditEntry {
-        var entry = AuditEntry(principal: principal, on: channel, method: "etcd \(method.name)", path: shownSubject)
+    private func auditEntry(about key: [UInt8]) -> AuditEntry {
+        var entry = AuditEntry(
+            principal: principal, on: channel, method: "etcd \(method.name)", path: EtcdCall.shown(key))
         entry.tokenID = token?.id
         return entry
     }

@@ -233,12 +233,12 @@ extension Fleet {
         } else {
             // A new leader gives each lease a full TTL, and doubts its view until it has heard the others.
             let handsOver = cluster.random.chance(percent: 30)
-            // It also counts the machines that fell silent within a TTL before its term.
-            if handsOver, !gone.isEmpty { try cluster.pass(ttl / 2) }
             let time = deathPromise + (handsOver ? 2 * ttl : 0)
-            if handsOver { handoverRevision = Revision(cluster.newest.status.revision.rawValue + 1) }
             try promise(time) { for machine in silent { machine.pause() } }
-            try cluster.pass(time + 200)
+            // It would also count the machines that fell silent within a TTL before its term.
+            try cluster.pass(ttl / 2)
+            if handsOver { handoverRevision = Revision(cluster.newest.status.revision.rawValue + 1) }
+            try cluster.pass(time + 200 - ttl / 2)
             handoverRevision = nil
             try promise(returnPromise) { for machine in silent { try machine.resume() } }
         }

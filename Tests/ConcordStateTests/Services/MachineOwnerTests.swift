@@ -97,6 +97,15 @@ import Testing
         #expect(StepBudget.without(state.consulSessions).isEmpty)
     }
 
+    @Test mutating func `a return under the same lease changes the instances of a machine that had left`() {
+        register("a")
+        depart(.left)
+        let lease = stored?.lease
+        attach()
+        #expect(stored?.lease == lease && stored?.isPresent == true)
+        #expect(state.node(ServiceInstanceKey("a").key)?.modifyRevision == state.revision)
+    }
+
     @Test mutating func `an operator ends the panic for a machine that is silent already`() {
         register("a")
         expire()

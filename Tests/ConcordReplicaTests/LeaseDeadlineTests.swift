@@ -117,6 +117,34 @@ import Testing
         #expect(state.leaseTerms(lease)?.deadline == cluster.state.leaseTerms(lease)?.deadline)
     }
 
+    /// Runs a turn that stalls between its tick and the reading of the requests that are queued.
+    private func stallBeforeReading(_ milliseconds: UInt64, in cluster: LeaseHarness) {
+        cluster.members[cluster.leader].inputs.append(.inputEnded(now: cluster.now + 1 + milliseconds))
+        cluster.pass(1)
+        cluster.now += milliseconds
+    }
+
+    @Test func `a renewal that a sole voter reads after a stall counts from the end of the stall`() {
+        let cluster = LeaseHarness(members: 1, level: 5)
+        let lease = cluster.grant(ttl: 1000)
+        _ = cluster.keepAlive(lease, at: 0)
+        cluster.pass(10)
+        let request = cluster.keepAlive(lease, at: 0)
+        stallBeforeReading(60, in: cluster)
+        #expect(cluster.renewal(request)?.status.isRenewed == true)
+        cluster.pass(1000)
+        #expect(cluster.isAlive(lease))
+    }
+
+    @Test func `a grant that is read after a stall has its full TTL under later leaders`() {
+        let cluster = LeaseHarness(level: 5)
+        let request = cluster.request(.write(.lease(.grant(ttlMilliseconds: 3000)), .none), at: cluster.leader)
+        stallBeforeReading(200, in: cluster)
+        cluster.pass(2)
+        let lease = LeaseID(cluster.outcome(request)?.revision.rawValue ?? 0)
+        #expect((3000...3200).contains(outlive(lease, in: cluster, changingEvery: 500) ?? 0))
+    }
+
     @Test func `a restored lease gets one more full TTL`() {
         let cluster = LeaseHarness(level: 5)
         let lease = cluster.grant(ttl: 3000)

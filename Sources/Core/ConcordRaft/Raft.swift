@@ -88,6 +88,16 @@ package struct Raft: Sendable {
         return clusterClock
     }
 
+    /// Advances a leader's time within a turn. Its timers wait for the next turn, which reads what has arrived since.
+    /// - Returns: false if this member does not lead, and has kept its time.
+    package mutating func catchUp(to time: UInt64) -> Bool {
+        guard role == .leader else { return false }
+        allowForStall(now: time)
+        now = max(now, time)
+        clock.advance(to: leaderState.clusterClock(now: now), in: term, log)
+        return true
+    }
+
     /// Advances the clock and fires due timers, but leaves CheckQuorum to `takeOutput`. Call it first in every turn.
     package mutating func tick(now time: UInt64) {
         now = max(now, time)

@@ -154,6 +154,7 @@ package struct Replica: Sendable {
         switch input {
         case .tick(let now, let wallMilliseconds): tick(now: now, wallMilliseconds: wallMilliseconds)
         case .pollCompleted: leaseExpiry.pollCompleted()
+        case .inputEnded(let time): catchUp(to: time)
         case .request(let request): submit(request)
         case .abandon(let request): abandon(request)
         case .peerConnected(let peer): connected(peer)
@@ -239,6 +240,15 @@ package struct Replica: Sendable {
         writes.tick(now: self.now)
         reads.resumeBarriers(dueBy: self.now)
         if self.now >= nextStateCheck { checkState() }
+    }
+
+    /// A lease's margin covers one millisecond.
+    private mutating func catchUp(to time: UInt64) {
+        guard time > now + 1, raft?.catchUp(to: time) == true else { return }
+        wallMilliseconds += time - now
+        now = time
+        leaseExpiry.advance(to: time)
+        probes.advance(to: time)
     }
 
     /// The same as `step(.request(request))`, without wrapping the request.

@@ -155,6 +155,9 @@ package enum ReplicaInput: Sendable {
     /// All input from the last socket poll has been delivered. Lease expiry waits for this, so that a keep-alive that
     /// arrived before the deadline is always seen first.
     case pollCompleted
+    /// The time after the turn's last read. A process can stall after the tick, and then read a request that was sent
+    /// during the stall. Its sender counts from then, so a leader must not count from the tick.
+    case inputEnded(now: UInt64)
     indirect case request(ReplicaRequest)
     /// The client disconnected and no longer needs a reply. A write may still take effect.
     case abandon(RequestID)

@@ -36,6 +36,8 @@ package final class Member {
         package var isDrained = true
         /// Whether a channel has input left over.
         package var hasRunnable = false
+        /// The time after the last read, if the owner's time can pass within a turn.
+        package var endedAt: UInt64 = 0
 
         package init() {}
     }
@@ -65,7 +67,7 @@ package final class Member {
 
     // MARK: A turn
 
-    /// Tells the time, which then stands still until the next turn.
+    /// Tells the time, which then stands still until the turn's input has ended.
     /// - Parameter gatewayNow: another time for the front ends, to test their timers apart from the replica's.
     package func beginTurn(now: UInt64, wallMilliseconds: UInt64, gatewayNow: UInt64? = nil) {
         precondition(!isInTurn, "a turn began before the last one ended")
@@ -92,6 +94,7 @@ package final class Member {
     /// Admits the requests that there is room for, lets the replica work, and has the owner carry out the effects.
     package func endTurn(_ owner: any MemberOwner, after intake: Intake = Intake()) {
         precondition(isInTurn, "a turn ended that had not begun")
+        if intake.endedAt > gateway.now { replica.step(.inputEnded(now: intake.endedAt)) }
         gateway.serveQueue(isInputDrained: intake.isDrained, hasRunnable: intake.hasRunnable)
         gateway.feed(&replica) { owner.intercept(&$0) }
         if intake.isPollCompleted { replica.step(.pollCompleted) }

@@ -147,8 +147,9 @@ final class ServerLoop: MemberOwner {
         member.beginTurn(now: now, wallMilliseconds: SystemClock.wallMilliseconds())
         takeCompletions()
         takeTimers()
-        let intake = takeInput(isNew: polls, start: start)
+        var intake = takeInput(isNew: polls, start: start)
         takePeerEvents()
+        intake.endedAt = SystemClock.monotonicNanoseconds() / 1_000_000
         member.endTurn(self, after: intake)
         if member.shutdown.hasEnded { finishShutdown() }
         drainGateway()

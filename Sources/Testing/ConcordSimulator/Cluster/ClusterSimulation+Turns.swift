@@ -70,7 +70,9 @@ extension ClusterSimulation {
         guard let running = member.running, let loop = member.loop else { return }
         if !member.isInTurn { beginTurn(of: member) }
         reportBacklogs(to: member)
-        running.endTurn(loop)
+        var intake = Member.Intake()
+        intake.endedAt = member.clock.milliseconds(now)
+        running.endTurn(loop, after: intake)
         endIngressTurn(of: member)
         endurance?.endedTurn(of: member.position)
         for violation in invariants.violations { problem(violation) }

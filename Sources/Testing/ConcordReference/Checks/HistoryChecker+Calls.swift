@@ -133,7 +133,10 @@ extension HistoryChecker {
     }
 
     private func checkSettlement(_ response: APIResponse, of call: APICall, since first: Int) -> String? {
-        for var model in versions[first...call.ended.index] {
+        let queuedAt = call.execution?.reply.revision ?? .max
+        let within = (first...call.ended.index).flatMap { versionsWithin[$0] ?? [] }
+            .filter { $0.revision >= queuedAt && $0.revision == response.revision }
+        for var model in versions[first...call.ended.index] + within {
             let reply = model.settlement(of: call.request)
             guard !reply.isQueued else { continue }
             if reply.matches(response, isHead: false, floor: 0) { return nil }

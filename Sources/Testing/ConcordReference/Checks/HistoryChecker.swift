@@ -10,6 +10,8 @@ package struct HistoryChecker {
     let archive = Archive()
     /// The model after each entry, by its index.
     private(set) var versions: [ClusterModel] = []
+    /// The model after each command but the last of an entry, by its index. Only a wait for a lock can end there.
+    private(set) var versionsWithin: [Int: [ClusterModel]] = [:]
     private var model: ClusterModel
     private var retries = Retries()
     /// When the log ended each lease that expired.
@@ -63,7 +65,8 @@ package struct HistoryChecker {
     private mutating func replay(_ entry: LogEntry) {
         model.epoch = entry.epoch
         model.clock = max(model.clock, entry.clock)
-        for command in entry.commands where problems.isEmpty {
+        for (position, command) in entry.commands.enumerated() where problems.isEmpty {
+            if position > 0 { versionsWithin[versions.count, default: []].append(model) }
             model.command = command
             model.featureLevel = command.featureLevel
             apply(command.action, of: entry)

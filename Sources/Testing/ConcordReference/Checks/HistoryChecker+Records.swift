@@ -57,7 +57,10 @@ extension HistoryChecker {
         guard response.status < 300 else { return line }
         line.revision = response.revision
         line.details = request.auditDetails(given: response)
-        let callers = versions[call.sent.index...answered.index].map { $0.caller(of: request)?.id }
+        // A member runs the cluster clock on by itself, so it may take a token for expired before the log does.
+        var latest = versions[answered.index]
+        latest.clock = max(latest.clock, call.ended.clock)
+        let callers = (versions[call.sent.index...answered.index] + [latest]).map { $0.caller(of: request)?.id }
         if Set(callers).count == 1, isCalm(from: call.sent.time, to: answered.time) { line.tokenID = callers[0] }
         return line
     }
@@ -174,7 +177,7 @@ extension APIRequest {
         case "POST /v1/undo":
             guard body["check"]?.isTrue != true else { return ["check"] }
             return body["steps"]?.elements.map {
-                "\($0["op"]?.string ?? "") \($0.setsACL ? "with acl " : "")\($0["key"]?.string ?? "")"
+                "\($0["op"]?.string ?? "") \($0.setsACL ? "with acl " : "")\($0.key)"
             }
         case "PUT /v1/auth/roles/{name}":
             return body["rights"]?.elements.map { right in

@@ -2,7 +2,11 @@
 
 extension RequestGenerator {
     func machineRequest() -> APIRequest {
-        guard chance(60) else { return APIRequest("POST", "/v1/machines/{name}/leave", "m") }
+        guard chance(60) else {
+            var request = APIRequest("POST", "/v1/machines/{name}/leave", "m")
+            addFencingTokens(10, to: &request)
+            return request
+        }
         var request = APIRequest("GET", "/v1/machines")
         addConsistency(to: &request, takesMinimum: false)
         return request

@@ -206,10 +206,11 @@ extension RequestGenerator {
             if chance(20) { return ["op": "delete", "key": path, "if_revision": max(revision, 1)] }
             let entries = acl().prefix(2).filter { $0.scheme != "auth" }.map(\.document)
             let members: JSON = [
-                "op": "put", "key": path, "if_revision": maybe(50, max(revision, 1)),
+                "op": "put", "if_revision": maybe(50, max(revision, 1)),
                 "acl": entries.isEmpty ? nil : maybe(40, entries), "next_sequence": maybe(40, pick([1, 15])),
             ]
-            return members + JSON(value: maybe(90, value()), prefersBase64: chance(30)) + kind().without("lease")
+            let key: JSON = revision.isMultiple(of: 4) ? ["key_base64": JSON.base64(path.bytes)] : ["key": path]
+            return members + key + JSON(value: maybe(90, value()), prefersBase64: chance(30)) + kind().without("lease")
         }
         var request = APIRequest("POST", "/v1/undo")
         request.document = ["steps": steps, "check": maybe(15, chance(70))]

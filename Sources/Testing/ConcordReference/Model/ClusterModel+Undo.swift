@@ -16,7 +16,7 @@ extension ClusterModel {
             return allows(caller, "kv", level, request["prefix"] ?? "/")
         }
         return request.body["steps"]?.elements.allSatisfy {
-            allows(caller, "kv", $0.setsACL ? "admin" : "write", $0["key"]?.string ?? "")
+            allows(caller, "kv", $0.setsACL ? "admin" : "write", $0.key)
         } ?? true
     }
 
@@ -26,7 +26,7 @@ extension ClusterModel {
         let isCheck = request.body["check"]?.isTrue == true
         var counters: [String: Int] = [:]
         for (index, step) in (request.body["steps"]?.elements ?? []).enumerated() {
-            let path = step["key"]?.string ?? ""
+            let path = step.key
             do throws(ModelReply) {
                 try check(request.fencingTokens, needing: locks(guarding: path, andBelow: false))
                 guard !isCheck else { continue }

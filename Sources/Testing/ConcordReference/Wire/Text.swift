@@ -56,17 +56,25 @@ extension JSON {
             self = ["value": text]
             return
         }
-        let letters = stride(from: 0, to: value.count, by: 3).flatMap { start in
-            let group = value[start...].prefix(3)
+        self = ["value_base64": JSON.base64(value)]
+    }
+
+    static func base64(_ bytes: [UInt8]) -> String {
+        stride(from: 0, to: bytes.count, by: 3).flatMap { start in
+            let group = bytes[start...].prefix(3)
             let bits = group.reduce(0) { $0 << 8 | Int($1) } << (24 - 8 * group.count)
             return (0..<4).map { $0 > group.count ? UInt8(ascii: "=") : JSON.alphabet[bits >> (18 - 6 * $0) & 63] }
-        }
-        self = ["value_base64": letters.text]
+        }.text
     }
 
     /// The bytes in an object's member `value` or `value_base64`.
-    var value: [UInt8]? {
-        guard let letters = self["value_base64"]?.string else { return self["value"]?.string?.bytes }
+    var value: [UInt8]? { bytes(of: "value") }
+
+    /// The text in an object's member `key` or `key_base64`.
+    var key: String { bytes(of: "key")?.text ?? "" }
+
+    private func bytes(of name: String) -> [UInt8]? {
+        guard let letters = self[name + "_base64"]?.string else { return self[name]?.string?.bytes }
         var (bytes, bits, count) = ([UInt8](), 0, 0)
         for digit in letters.utf8.compactMap(JSON.alphabet.firstIndex) {
             (bits, count) = ((bits << 6 | digit) & 0xFFFF, count + 6)

@@ -171,10 +171,11 @@ struct LeaseExpiry: Sendable {
         expiring.remove(lease)
     }
 
-    /// See `Replica.leftovers`; valid only when all leases have ended.
+    /// See `Replica.leftovers`; valid only when all leases have ended. One may end while the entry that prolongs it
+    /// is held back, as during a transfer. That entry is proposed later all the same.
     var leftovers: [(name: String, size: Int)] {
         [
-            ("expired leases", expiring.count), ("prolonged leases", prolonging.count),
+            ("expired leases", expiring.count), ("prolonged leases", prolonging.count - toProlong.count),
             ("evicted leases", evicting.count), ("deadlines of ended leases", deadlines.count),
         ]
     }

@@ -19,6 +19,8 @@ final class SimulatedLoop: MemberOwner {
 
     func intercept(_ requests: inout [ReplicaRequest]) {
         simulation.lastRequest += UInt64(requests.count)
+        // A call whose barriers keep failing waits in its front end, which asks for one after the other.
+        if !requests.isEmpty { member.idleSince = nil }
         for request in requests { simulation.noteRequest(request, at: member) }
     }
 

@@ -33,6 +33,7 @@ extension RareCase {
         case .leaderWithSlowClock: 1_000_000_003
         case .equalWrites: 5
         case .leaderOfOtherCluster: 2032
+        case .stopOutOfTime: 12_041_677_322
         }
     }
 

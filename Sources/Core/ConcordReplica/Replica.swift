@@ -184,6 +184,7 @@ package struct Replica: Sendable {
             cutPollsShort()
             endLockWaits(dueBy: .max)
             renewCandidacy()
+        case .endRequests: endAllRequests()
         }
     }
 

@@ -198,6 +198,8 @@ package enum ReplicaInput: Sendable {
     case resign
     /// Answers all long polls and lock waits before shutdown, so that their clients can retry elsewhere.
     case endWaits
+    /// Fails all pending requests, because a shutdown can wait no longer.
+    case endRequests
     /// Sent on SIGTERM. Transfers leadership, or resigns if that fails. Requests are still served.
     case stepDown
     /// The same, after which this member starts no election.

@@ -71,13 +71,14 @@ package final class BarrierQueue {
     }
 
     private func checkOverdue() {
-        guard gateway.now >= checkedAt + OverloadLimits.barrierRetryMilliseconds else { return }
+        let now = gateway.isOutOfTime ? .max : gateway.now
+        guard now >= checkedAt + OverloadLimits.barrierRetryMilliseconds else { return }
         checkedAt = gateway.now
         let all = waiting
-        waiting = all.filter { $0.call.isOpen && gateway.now < $0.deadline }[...]
-        for var waiter in all where gateway.now >= waiter.deadline || !waiter.call.isOpen {
-            waiter.isOver = !waiter.isOptional
-            if waiter.isOver, gateway.now >= waiter.deadline { waiter.call.timeOut() }
+        waiting = all.filter { $0.call.isOpen && now < $0.deadline }[...]
+        for var waiter in all where now >= waiter.deadline || !waiter.call.isOpen {
+            waiter.isOver = !waiter.isOptional || gateway.isOutOfTime
+            if waiter.isOver, now >= waiter.deadline { waiter.call.timeOut() }
             ready.append(waiter)
         }
         // A later barrier also serves those that waited for a failed one, and the patient ones.

@@ -113,6 +113,12 @@ extension Gateway {
         for ticket in admission.removeOverdue(of: tickets, now: now) { refuse(ticket) }
     }
 
+    /// Refuses the queued requests, and has the calls that wait for a barrier time out.
+    func giveUp() {
+        isOutOfTime = true
+        for ticket in admission.removeOverdue(of: tickets, now: .max) { refuse(ticket) }
+    }
+
     private func refuse(_ ticket: Ticket) { tickets.remove(ticket)?.owner?.refuse(ticket) }
 
     // MARK: Read barriers

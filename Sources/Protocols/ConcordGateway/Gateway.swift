@@ -51,6 +51,8 @@ package final class Gateway {
     /// Returns a copy of the replica, for the rare request that reports on it. `Member` sets it.
     package var currentReplica: () -> Replica? = { nil }
 
+    /// Whether this is the member's last turn, so that no call may wait any longer.
+    var isOutOfTime = false
     var activity: Activity
     var tickets = TicketTable()
     var admission = Admission()

@@ -1,7 +1,8 @@
 /// The state machine for a graceful shutdown (SIGTERM).
 ///
 /// A leader transfers leadership, or steps down if that fails, and keeps serving until another member leads. The member
-/// then closes its idle connections, and exits once it has answered the last request.
+/// then closes its idle connections, and exits once it has answered the last request. At the time limit, it answers those
+/// that are left with an error.
 package struct GracefulShutdown {
     package enum Step: Equatable, Sendable {
         case closeIdle
@@ -40,6 +41,9 @@ package struct GracefulShutdown {
 
     package func elapsed(now: UInt64) -> UInt64 { now - start }
 
+    /// Whether a turn at this time is the last one, whatever it leaves undone.
+    package func isOverdue(now: UInt64) -> Bool { isUnderWay && now >= start + GracefulShutdown.millisecondsMax }
+
     package mutating func begin(now: UInt64, leads: Bool) {
         start = now
         needsLeader = leads
@@ -53,7 +57,7 @@ package struct GracefulShutdown {
             stage = .closing
             steps.append(.closeIdle)
         }
-        if stage == .closing, !isBusy || now >= start + GracefulShutdown.millisecondsMax {
+        if stage == .closing, !isBusy || isOverdue(now: now) {
             stage = .ended
             steps.append(.end)
         }

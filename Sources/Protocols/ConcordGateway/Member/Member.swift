@@ -97,6 +97,7 @@ package final class Member {
         if intake.endedAt > gateway.now { replica.step(.inputEnded(now: intake.endedAt)) }
         gateway.serveQueue(isInputDrained: intake.isDrained, hasRunnable: intake.hasRunnable)
         gateway.feed(&replica) { owner.intercept(&$0) }
+        if shutdown.isOverdue(now: gateway.now) { giveUpRequests() }
         if intake.isPollCompleted { replica.step(.pollCompleted) }
         replica.takeEffects(replacing: &effects)
         replicaDeadline = effects.nextDeadline
@@ -129,6 +130,12 @@ package final class Member {
         gateway.stop(.draining)
         step(.endWaits)
         if leads { step(.leaveOffice) }
+    }
+
+    /// An error tells a client whether its request may have taken effect. A closed connection does not.
+    private func giveUpRequests() {
+        gateway.giveUp()
+        replica.step(.endRequests)
     }
 
     private func continueShutdown(_ owner: any MemberOwner) {

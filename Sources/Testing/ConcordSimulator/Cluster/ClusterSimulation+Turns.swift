@@ -72,6 +72,7 @@ extension ClusterSimulation {
         guard let running = member.running, let loop = member.loop else { return }
         if !member.isInTurn { beginTurn(of: member) }
         reportBacklogs(to: member)
+        noteStopping(member)
         var intake = Member.Intake()
         intake.endedAt = member.clock.milliseconds(now)
         running.endTurn(loop, after: intake)

@@ -21,6 +21,7 @@ package enum RareCase: String, CaseIterable, Sendable {
     case leaderWithSlowClock = "a leader was left outside the quorum with a slow clock"
     case equalWrites = "a logged write could have come from several requests"
     case leaderOfOtherCluster = "a member heard the leader of another cluster that had connected before it formed"
+    case stopOutOfTime = "a stopping member still owed an answer at its time limit"
 }
 
 extension ClusterSimulation {
@@ -49,6 +50,15 @@ extension ClusterSimulation {
         guard other.isOutOfSpace, other.isLeader, member.running?.withReplica({ $0.pendingWriteBytes > 0 }) == true
         else { return }
         coverage.met(.reconnectWhileDisksAreFull)
+    }
+
+    /// Call it before the member's turn ends.
+    func noteStopping(_ member: SimulatedMember) {
+        guard member.running?.shutdown.isOverdue(now: member.turnMilliseconds) == true else { return }
+        let links = wire.links.filter { $0.member === member && $0.owedRequest != nil }
+        if links.contains(where: { $0.owedRequest == $0.seat.client.awaitedRequest(on: $0) }) {
+            coverage.met(.stopOutOfTime)
+        }
     }
 
     func noteRareEnd() {

@@ -87,7 +87,9 @@ struct ClusterModel {
 
     private mutating func route(_ request: APIRequest) throws(ModelReply) -> ModelReply {
         let family = request.template.split(separator: "/").prefix(2).last ?? ""
-        if !["kv", "guards"].contains(family) { try check(request.fencingTokens, needing: []) }
+        // What the feature level lacks is refused before the log, where tokens are checked.
+        let isTooNew = family == "machines" && featureLevel < 6
+        if !["kv", "guards"].contains(family), !isTooNew { try check(request.fencingTokens, needing: []) }
         return switch family {
         case "kv": request.method == "GET" || request.isHead ? try readTree(request) : try writeTree(request)
         case "txn": try transactByNetEffect(request)

@@ -128,6 +128,16 @@ struct DiskWatchdogTests {
         #expect(node.role == .leader)
     }
 
+    /// With their links to the leader cut, they would follow it for ever (seed 4119679071).
+    @Test(arguments: [(1500, true), (3000, false), (5000, true), (5500, false)] as [(UInt64, Bool)])
+    func `a leader that a hung follower holds up lets silent voters campaign`(time: UInt64, isHeard: Bool) {
+        var node = Self.leader(of: 5)
+        Self.runRounds(&node, until: time, answering: [2, 3], persisting: [2])
+        let sent = node.turn(at: node.now + 50)
+        #expect(!sent.to(2).isEmpty && !sent.to(3).isEmpty)
+        #expect([4, 5].allSatisfy { sent.to($0).isEmpty != isHeard })
+    }
+
     @Test(arguments: [(249, false), (250, true)] as [(UInt64, Bool)])
     func `a follower reports a campaign to a leader that has committed nothing for an election timeout`(
         clock: UInt64, reports: Bool

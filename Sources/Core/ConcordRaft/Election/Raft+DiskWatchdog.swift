@@ -71,15 +71,30 @@ extension Raft {
         guard role == .leader, let campaignAt = leaderState.lastCampaignAt,
             now < campaignAt + settings.diskHangTimeoutMilliseconds
         else { return }
+        let hung = followersThatHoldUpCommits
+        guard !hung.isEmpty else { return }
+        output.hungFollowers = hung
+        giveUpLeadership(.diskHangs)
+    }
+
+    /// Whether a round leaves out this peer, so that it campaigns if it is alive. While it hears a leader that cannot
+    /// hear it, it never would. Every tenth election timeout has all rounds, for a voter that cannot campaign.
+    func withholdsRound(from position: Int) -> Bool {
+        let peer = leaderState.peers[position]
+        return peer.contact.isSilent(now: now, settings) && log.configuration.isVoter(peer.id)
+            && !(now / settings.electionTimeoutMilliseconds).isMultiple(of: 10) && !followersThatHoldUpCommits.isEmpty
+    }
+
+    /// The followers with hung disks without which this leader has no quorum, if another leader could have one.
+    private var followersThatHoldUpCommits: [MemberID] {
         let inContact = votersInContact
         let hung = inContact.filter { $0.contact.isDiskHung(timeout: diskHangTimeout) }.map(\.id)
         let working = inContact.map(\.id).filter { !hung.contains($0) }
         guard !hung.isEmpty, !working.isEmpty, !awaitsQuorumAfterStall,
             !log.configuration.hasQuorum(where: { $0 == id || working.contains($0) }),
             log.configuration.hasQuorum(where: { !hung.contains($0) })
-        else { return }
-        output.hungFollowers = hung
-        giveUpLeadership(.diskHangs)
+        else { return [] }
+        return hung
     }
 
     /// Whether the write that made this member step down is still pending, or a read hangs. If so, the member does not

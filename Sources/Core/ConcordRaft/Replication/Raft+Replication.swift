@@ -73,7 +73,7 @@ extension Raft {
                 leaderState.peers[position].probe(from: log.firstIndex, needsSnapshot: peer.needsSnapshot)
             }
             switch leaderState.peers[position].mode {
-            case .probing: sendProbe(position, roundBegan: roundBegan)
+            case .probing: sendProbe(position, roundBegan: roundBegan && !withholdsRound(from: position))
             case .replicating: sendPipelined(position, roundBegan: roundBegan)
             }
         }

@@ -169,6 +169,8 @@ extension Raft {
         let granted = message.term > term && !hasActiveLeader && isFree && isUpToDate(request)
         // A candidate that gives way withdraws. If late votes still elected it, the requester would depose it at once.
         if granted, awaitsDisks { becomeFollower(of: nil) }
+        // A requester with an older log cannot win, but can elect this member without the awaited disk.
+        if !granted, message.term > term, awaitsDisks, isFree { campaign.awaited = [] }
         if granted { contest.grantedPreVote(to: message.from, for: message.term) }
         if granted { yieldPreVote(to: message.from, request) }
         send(.preVoteResponse(.init(requestedTerm: message.term, granted: granted)), to: message.from)

@@ -76,6 +76,22 @@ struct SlowWorldTests {
         #expect(node.role == .follower)
     }
 
+    /// Seed 2119680150.
+    @Test(arguments: [false, true])
+    func `a candidate stops waiting for a disk when a rival with an older log asks for a pre-vote`(asks: Bool) {
+        var node = TestNode(1, term: 1, log: entries([1]))
+        node.passDeadline()
+        node.diskIsHeld = true
+        node.receive(message(2, 1, 1, preVoteResponse(2, true)))
+        node.turn(at: node.now + 2000)
+        _ = node.finishWrites()
+        let start = node.now
+        node.receive(message(3, 1, 2, voteResponse(2, false)))
+        if asks { node.receive(message(3, 1, 3, preVoteRequest(0, 0))) }
+        while node.role == .candidate { node.passDeadline() }
+        #expect(node.role == .preCandidate && (node.now - start <= 500) == asks)
+    }
+
     @Test func `a voter starts no election while its candidate repeats the request`() {
         var node = TestNode(1)
         for _ in 0..<20 { node.turn(at: node.now + 200) { $0.receive(message(2, 1, 1, voteRequest(0, 0))) } }

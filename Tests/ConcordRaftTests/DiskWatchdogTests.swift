@@ -132,7 +132,7 @@ struct DiskWatchdogTests {
     @Test(arguments: [(1500, true), (3000, false), (5000, true), (5500, false)] as [(UInt64, Bool)])
     func `a leader that a hung follower holds up lets silent voters campaign`(time: UInt64, isHeard: Bool) {
         var node = Self.leader(of: 5)
-        Self.runRounds(&node, until: time, answering: [2, 3], persisting: [2])
+        Self.runRounds(&node, until: time - (time - node.now) % 50, answering: [2, 3], persisting: [2])
         let sent = node.turn(at: node.now + 50)
         #expect(!sent.to(2).isEmpty && !sent.to(3).isEmpty)
         #expect([4, 5].allSatisfy { sent.to($0).isEmpty != isHeard })

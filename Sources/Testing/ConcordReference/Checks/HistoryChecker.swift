@@ -174,6 +174,8 @@ package struct HistoryChecker {
     private func rank(of call: APICall, for reply: ModelReply) -> Int {
         guard let response = call.response, let answered = call.answered, response.status != 504 else { return 1 }
         guard answered.index >= versions.count, !response.isRefusedBeforeLog else { return 2 }
+        // A grant that is no repetition needs an entry, which an equal request without an answer does not.
+        if reply.isQueued, response.status == 200, response.document?["repeated"] == nil { return 0 }
         if reply.isQueued { return response.isFailure ? 2 : 1 }
         // Whether the holder may be missing depends on later entries, so `checkHolder` decides that.
         var reply = reply

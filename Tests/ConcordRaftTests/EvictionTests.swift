@@ -34,8 +34,22 @@ struct EvictionTests {
         #expect(node.raft.takeLogReads().isEmpty, "the read is still pending")
         let sent = node.turn { $0.entriesRead(from: LogIndex(2), written) }
         #expect(sent.to(3).appends.flatMap(\.entries) == written)
+        node.receive(message(3, 1, 1, matched(4)))
         node.raft.evictEntries()
         #expect(node.raft.cachedLogBytes == 0)
+    }
+
+    /// With a read for each lost append, a leader with a slow disk committed nothing for seconds (seed 4258636339).
+    @Test func `entries that were read back are sent again without another read`() {
+        var (node, written) = leaderWithEvictedLog()
+        node.receive(message(3, 1, 1, matched(1)))
+        #expect(node.raft.takeLogReads() == [LogIndex(2)])
+        node.turn { $0.entriesRead(from: LogIndex(2), written) }
+        node.raft.evictEntries()
+        let loss = Message.AppendResponse(
+            result: .conflict(previousIndex: LogIndex(4), hintIndex: LogIndex(1), hintTerm: Term(1)), round: 1)
+        let again = node.receive(message(3, 1, 1, .appendResponse(loss)))
+        #expect(again.to(3).appends.flatMap(\.entries) == written)
     }
 
     @Test func `delivery pauses at an evicted entry, and ignores a read of another term`() {

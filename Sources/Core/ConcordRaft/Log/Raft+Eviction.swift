@@ -57,7 +57,8 @@ extension Raft {
             pendingReads.removeAll { $0.hasFailed && $0.first < first }
         }
         if log.hasReloadedEntries {
-            log.evictReloaded(except: leaderState.peers.map(\.next) + [deliveredIndex.next, reader ?? .zero])
+            let own = [deliveredIndex.next, reader ?? .zero].map { $0...$0 }
+            log.evictReloaded(except: leaderState.peers.map(\.resumesWithin) + own)
         }
         log.evict(upTo: min(deliveredIndex, persistence.durableIndex), keeping: settings.cachedLogBytes)
     }

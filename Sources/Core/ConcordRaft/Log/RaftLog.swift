@@ -198,14 +198,14 @@ extension RaftLog {
 
     var hasReloadedEntries: Bool { !reloaded.isEmpty }
 
-    /// Evicts the reloaded ranges that contain none of the indices at which readers will continue.
-    package mutating func evictReloaded(except readers: [LogIndex]) {
-        for range in reloaded where !readers.contains(where: range.contains) && range.upperBound >= firstIndex {
+    /// Evicts the reloaded ranges that contain none of the indices at which readers may continue.
+    package mutating func evictReloaded(except readers: [ClosedRange<LogIndex>]) {
+        for range in reloaded where !readers.contains(where: range.overlaps) && range.upperBound >= firstIndex {
             for index in max(range.lowerBound, firstIndex).rawValue...range.upperBound.rawValue {
                 entries[LogIndex(index)].evict()
             }
         }
-        reloaded.removeAll { !readers.contains(where: $0.contains) }
+        reloaded.removeAll { !readers.contains(where: $0.overlaps) }
     }
 }
 

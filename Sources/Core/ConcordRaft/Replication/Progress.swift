@@ -59,6 +59,9 @@ struct Progress: Sendable {
     /// Whether everything that was sent is acknowledged.
     var isFullyAcknowledged: Bool { match == next.previous }
 
+    /// Where the next append may begin. Entries in flight are sent again if they turn out to be lost.
+    var resumesWithin: ClosedRange<LogIndex> { (mode == .replicating ? match.next : next)...next }
+
     func isStalled(now: UInt64, patience: UInt64) -> Bool { now >= lastProgressAt + patience }
 
     mutating func sent(entries: ArraySlice<Entry>, now: UInt64) {

@@ -57,6 +57,29 @@ import Testing
         harness.expectAgreement()
     }
 
+    /// A narrow link that loses packets can delay the answer beyond the next probe (seed 12258635457).
+    @Test func `the late answer to an earlier probe does not repeat the chunks that followed it`() throws {
+        let (harness, leader, behind) = MemberHarness.withOneBehind()
+        var chunks: [SnapshotChunk] = []
+        harness.scripted.filter = { sent in
+            guard case .snapshotChunk(let chunk) = sent.message else { return true }
+            if !chunk.bytes.isEmpty { chunks.append(chunk) }
+            return chunks.isEmpty
+        }
+        harness.unreachable = []
+        harness.step(atMost: 3000) { !chunks.isEmpty }
+        let window = UInt64(SnapshotSettings.tiny.windowBytes)
+        let status = SnapshotStatus(identity: try #require(chunks.first).identity, received: window)
+        var timesSent: [Int] = []
+        for _ in 0..<3 {
+            harness.pass(1100)
+            harness[leader].receive(.snapshotStatus(status), from: harness[behind])
+            harness.pass(10)
+            timesSent.append(chunks.count { $0.offset == window })
+        }
+        #expect(timesSent == [1, 1, 2], "after the acknowledgement, the late answer, and one that shows a loss")
+    }
+
     @Test func `after a new connection, a transfer goes on without waiting for its timeout`() {
         let (harness, leader, behind) = MemberHarness.withOneBehind()
         var lostCount = 0

@@ -20,6 +20,18 @@ struct SnapshotTransfers: Sendable {
         var askAgainAt: UInt64 = 0
         /// Whether a connection has ended since the last answer, and may have taken chunks with it.
         var wasReconnected = false
+        /// The number of probes that await an answer, by the value of `sent` at their time.
+        var probes: [UInt64: Int] = [:]
+
+        /// Returns whether an answer may belong to an earlier probe, which went out before the chunks that it lacks.
+        /// Probes get lost too, so only one answer is excused.
+        mutating func excusesAnswer(_ received: UInt64) -> Bool {
+            if wasReconnected { probes = [:] }
+            probes = probes.filter { $0.key >= received }
+            guard received == acknowledged, let count = probes[received] else { return false }
+            probes[received] = isAnswered && count > 1 ? count - 1 : nil
+            return received < sent
+        }
     }
 
     enum Step: Equatable {
@@ -97,6 +109,7 @@ struct SnapshotTransfers: Sendable {
         for position in all.indices {
             if now >= all[position].askAgainAt {
                 all[position].askAgainAt = now + ReplicaLimits.resendMilliseconds
+                all[position].probes[all[position].sent, default: 0] += 1
                 all[position].isAnswered = false
                 steps.append(.queryStatus(all[position].member, all[position].identity))
             }
@@ -124,7 +137,8 @@ struct SnapshotTransfers: Sendable {
         // On a narrow link, a probe is overtaken by the answers to earlier chunks. They show that nothing is lost.
         let transfer = all[position]
         let isStuck = !transfer.isAnswered && (status.received <= transfer.acknowledged || transfer.wasReconnected)
-        if isStuck || status.received == 0 && transfer.acknowledged > 0 {
+        let isLate = all[position].excusesAnswer(status.received)
+        if isStuck && !isLate || status.received == 0 && transfer.acknowledged > 0 {
             all[position].requested = status.received
             all[position].sent = status.received
             all[position].acknowledged = status.received

@@ -62,6 +62,23 @@ import Testing
         #expect(replica.isStateDiverged, "this result concerns the current state")
     }
 
+    /// A damaged mark has no index, so any snapshot will do (seed 12260925550).
+    @Test func `a leader without a snapshot takes one for a member that asks for any`() {
+        let harness = MemberHarness(members: 3, stateChecks: .quick)
+        harness.settle()
+        harness.connect()
+        let leader = harness.elect()
+        harness.write(3, at: leader)
+        #expect(harness.snapshotIndices(of: leader).isEmpty)
+        let wrong = (leader + 1) % 3
+        harness.markStateDiverged(wrong, upTo: .zero)
+        harness.restart(wrong)
+        #expect(harness.replicas[wrong].isStateDiverged)
+        harness.pass(3000)
+        #expect(!harness.replicas[wrong].isStateDiverged)
+        harness.expectAgreement()
+    }
+
     /// The member crashed after installing a newer snapshot but before clearing its divergence mark.
     @Test func `a diverged member requests a snapshot that reaches the start of its log`() {
         let (harness, leader) = cluster()

@@ -178,6 +178,8 @@ extension Replica {
     /// Handles a diverged member's request for a snapshot.
     mutating func receiveSnapshotRequest(from index: LogIndex, of sender: MemberID) {
         guard let raft, raft.raftStatus.role == .leader, raft.configuration.member(sender) != nil else { return }
+        // A member whose mark is damaged asks for index 0, which must not pass for a snapshot that exists.
+        let index = max(index, LogIndex.zero.next)
         snapshotRequests.add(from: index, of: sender, until: now + 3 * start.stateChecks.reportMilliseconds)
         snapshotTransfers.end(for: sender, below: index)
     }

@@ -88,7 +88,9 @@ extension ClusterSimulation {
 
     private func checkTerm() {
         guard let plan = endurance?.plan, plan.keepsLeader, now >= plan.promiseMicroseconds / 2 else { return }
-        let settled = endurance?.settledTerm ?? invariants.lastCommittedTerm
+        // On slow disks, late votes can elect a first leader after a rival has begun the next election.
+        let isForming = now < plan.time(ofStep: 0) && invariants.lastCommittedTerm != highestTerm
+        let settled = endurance?.settledTerm ?? (isForming ? nil : invariants.lastCommittedTerm)
         endurance?.settledTerm = settled
         if let settled, highestTerm > settled { problem("a healthy leader was deposed") }
     }

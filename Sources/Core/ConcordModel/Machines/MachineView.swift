@@ -98,7 +98,9 @@ package struct MachineView: Equatable, Sendable {
         }
         guard reader.remaining > 0 else { return }
         hasOwners = true
-        departure = MachineDeparture(rawValue: try reader.readUInt8())
+        let reason = try reader.readUInt8()
+        departure = MachineDeparture(rawValue: reason)
+        guard departure != nil || reason == 0 else { throw .invalid }
         if try reader.readBool() { identity = try MachineIdentity(decoding: &reader) }
         for position in instances.indices { instances[position].isSilent = try reader.readBool() }
     }

@@ -92,6 +92,25 @@ struct SlowWorldTests {
         #expect(node.role == .preCandidate && (node.now - start <= 500) == asks)
     }
 
+    /// Otherwise the loser of a split vote deposes the winner, which costs eight syncs (seed 12011032451).
+    @Test(arguments: [(2000, 3, 0, false), (2000, 3, 750, true), (2000, 2, 0, true), (10, 3, 0, true)])
+    func `a voter with a slow disk lets its candidate announce a win`(write: Int, asker: Int, after: Int, grants: Bool)
+    {
+        var node = TestNode(1)
+        node.diskIsHeld = true
+        node.receive(message(2, 1, 1, voteRequest(0, 0)))
+        node.turn(at: node.now + UInt64(write))
+        _ = node.finishWrites()
+        node.diskIsHeld = true
+        node.receive(message(2, 1, 2, voteRequest(0, 0)))
+        node.turn(at: node.now + UInt64(write))
+        _ = node.finishWrites()
+        let sent = node.turn(at: node.now + UInt64(after)) {
+            $0.receive(message(UInt128(asker), 1, 3, preVoteRequest(0, 0)))
+        }
+        #expect(sent.contains { $0.body == preVoteResponse(3, grants) })
+    }
+
     @Test func `a voter starts no election while its candidate repeats the request`() {
         var node = TestNode(1)
         for _ in 0..<20 { node.turn(at: node.now + 200) { $0.receive(message(2, 1, 1, voteRequest(0, 0))) } }

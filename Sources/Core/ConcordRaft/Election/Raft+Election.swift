@@ -41,6 +41,14 @@ extension Raft {
         !isStoringVote && campaign.answered.contains(other) && isVoteSplit
     }
 
+    /// Whether the candidate that has just got this member's vote may have won, and is about to say so.
+    private func awaitsWinner(otherThan requester: MemberID) -> Bool {
+        guard termLeader == nil, let chosen = hardState.votedFor, chosen != id, chosen != requester else {
+            return false
+        }
+        return now < timer.voteStoredAt + settings.timeouts.announcement(write: persistence.usualWriteMilliseconds)
+    }
+
     private var defersToRival: Bool {
         guard let since = contest.deferringSince(id, in: term) else { return false }
         let wait = settings.timeouts.rival(persistence, isTrying: contest.isBestTryingAgain)
@@ -165,7 +173,7 @@ extension Raft {
     mutating func handlePreVoteRequest(_ message: Message, _ request: Message.VoteRequest) {
         // A leader that campaigns with an entry of its own term has stepped down, though its notice may be lost.
         if request.lastTerm == term { leaderIsGone(message.from, .leaderResigned) }
-        let isFree = !awaitsDisks || givesWay(to: message.from)
+        let isFree = (!awaitsDisks || givesWay(to: message.from)) && !awaitsWinner(otherThan: message.from)
         let granted = message.term > term && !hasActiveLeader && isFree && isUpToDate(request)
         // A candidate that gives way withdraws. If late votes still elected it, the requester would depose it at once.
         if granted, awaitsDisks { becomeFollower(of: nil) }

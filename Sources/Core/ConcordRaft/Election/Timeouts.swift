@@ -86,6 +86,12 @@ struct Timeouts {
         isSplit ? usualAllowance(disk) : 2 * allowance(write: disk.writeMilliseconds)
     }
 
+    /// How long a voter waits for its candidate's first message as leader, before it supports a rival.
+    ///
+    /// The rival learns of its defeat when the winner learns of its win, so their messages race. Deposing the winner
+    /// can cost two more elections, which makes a slow disk's write worth waiting for.
+    func announcement(write: UInt64) -> UInt64 { write > Timeouts.noise ? min(write, retryMax) : 0 }
+
     /// How long the others leave the next election to the best candidate of a split vote.
     ///
     /// That one needs up to 2T and a round trip to try again, and must then store its vote. It may be gone too,

@@ -40,6 +40,51 @@ import Testing
         #expect(budget.usedBytes == taken, "sending a revision releases its memory")
     }
 
+    /// Opens a stream with a hundred watches of one path, which share no output because their ids differ.
+    private func watchHundredTimes(_ path: String, on member: WatchDriver, ids: String = "") -> ScriptedHTTPClient {
+        let watches = (0..<100).map { #"{"id":"\#(ids)\#($0)","path":"\#(path)"}"# }.joined(separator: ",")
+        return member.send(#"POST /v1/watch {"watches":[\#(watches)]}"#)
+    }
+
+    @Test(.optimized) func `stalled streams with large revisions delay a client that reads for two seconds at most`()
+        throws
+    {
+        let member = WatchDriver()
+        let stalled = ["a", "b", "c"].map { watchHundredTimes("/large", on: member, ids: $0) }
+        let reader = member.watch("/other")
+        _ = try member.response(on: reader)
+        member.put("/large", String(repeating: "~", count: 1 << 20))
+        member.put("/other", String(repeating: "~", count: 600_000) + "the end")
+        member.pass(2000)
+        #expect(try member.response(on: reader).contains("the end"))
+        #expect(stalled.contains { $0.channel.stage == .closed })
+    }
+
+    @Test(.optimized) func `a slow stream that delays only itself gets all its large revisions`() throws {
+        let member = WatchDriver()
+        member.gateway.limits.fit(intoMemory: 256 << 20)
+        let slow = watchHundredTimes("/large", on: member)
+        member.put("/large", String(repeating: "~", count: 600_000))
+        member.pass(3000)
+        let text = try member.read(slow, until: #""id":"99""#)
+        #expect(text.utf8.count > 99 * 600_000)
+    }
+
+    @Test(.optimized) func `the worker stops encoding for stalled streams at a part of the memory limit`() throws {
+        let member = WatchDriver()
+        member.gateway.limits.fit(intoMemory: 256 << 20)
+        let stalled = watchHundredTimes("/large", on: member)
+        member.put("/large", String(repeating: "~", count: 600_000))
+        member.holdsJobs = true
+        var (received, more) = (0, 0)
+        repeat {
+            member.settle()
+            more = try member.response(on: stalled).utf8.count
+            received += more
+        } while more > 0
+        #expect((1 << 20..<8 << 20).contains(received))
+    }
+
     @Test func `a watch with a backlog does not starve the others on its stream`() throws {
         let member = WatchDriver()
         member.put("/quiet", "early")

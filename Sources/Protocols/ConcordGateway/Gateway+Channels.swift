@@ -125,6 +125,10 @@ extension Gateway {
     /// Whether the ports must send before any further response is written.
     package var isOutOfMemory: Bool { buffered.responses > 2 * limits.responseBytesMax }
 
+    func isSlowReader(_ channel: Channel) -> Bool {
+        !channel.isDownloading && (channel.unreadSince ?? now) + OverloadLimits.slowReaderMilliseconds <= now
+    }
+
     package func dropSlowReader(_ channel: Channel) {
         metrics.slowReadersDropped += 1
         close(channel, because: "the buffers of all connections are full, and this client reads or sends too slowly")
@@ -135,9 +139,7 @@ extension Gateway {
     package func dropSlowReaders() {
         guard exceedsResponseBytes, now >= nextSlowReaderScan else { return }
         nextSlowReaderScan = now + OverloadLimits.scanMilliseconds
-        let slow = channels.elements.filter {
-            !$0.isDownloading && ($0.unreadSince ?? now) + OverloadLimits.slowReaderMilliseconds <= now
-        }
+        let slow = channels.elements.filter(isSlowReader)
         for channel in slow.sorted(by: { $0.unreadSince ?? 0 < $1.unreadSince ?? 0 })
         where exceedsResponseBytes(for: channel) {
             dropSlowReader(channel)

@@ -11,6 +11,12 @@ package struct OverloadLimits: Sendable {
     package var requestBytesMax = 128 << 20
     /// The total size of unsent responses, beyond which large reads are refused and watches pause.
     package var responseBytesMax = 256 << 20
+    /// The events that watchers may keep beyond compaction. It equals the default size of the history.
+    package var capturedBytesMax = 256 << 20
+    /// What the worker may encode for watchers that have yet to take it: this much of events, and as much of states.
+    var batchBytesMax: Int { responseBytesMax / 4 }
+    /// A job for watchers stops after this much output. The loop keeps as much of its own for watchers that come later.
+    var batchStepBytes: Int { responseBytesMax / 16 }
     /// How many connections may wait for changes. The rest of them, and of the replica's table, is for other requests.
     package var waitsMax = 8000
     /// The memory of all connections and their watches. It binds only a member with a memory limit.
@@ -95,6 +101,7 @@ package struct OverloadLimits: Sendable {
         connectionBytesMax = bytes / 4
         requestBytesMax = min(usual.requestBytesMax, max(bytes / 16, 8 << 20))
         responseBytesMax = min(usual.responseBytesMax, max(bytes / 12, 8 << 20))
+        capturedBytesMax = responseBytesMax
         admittedBytesMax = min(usual.admittedBytesMax, max(bytes / 64, 2 << 20))
     }
 }

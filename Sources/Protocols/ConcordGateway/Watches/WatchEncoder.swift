@@ -49,9 +49,6 @@ package enum WatchLimits {
     static let eventsPerStep = 500
     /// The retry delay when a read barrier has not yet confirmed watch progress.
     static let progressRetryMilliseconds: UInt64 = 50
-    /// The total size of the events that watchers may keep beyond compaction, and again of those that the worker has
-    /// encoded for them. It equals the default history size.
-    package static let capturedBytesMax = 256 << 20
-    /// A job stops after this much output, and leaves its other watchers to the next one.
-    static let jobBytes = 32 << 20
+    /// The interval between scans of all watches, while the worker lacks memory.
+    static let holderScanMilliseconds: UInt64 = 250
 }

@@ -27,13 +27,13 @@ final class WatchBatch {
         self.budget = budget
         budget.usedBytes += bytesCount
     }
+
+    func bytes(in budget: BatchBudget) -> Int { self.budget === budget ? bytesCount : 0 }
 }
 
 /// The memory of batches that slow watchers can keep from being released.
 package final class BatchBudget {
     package var usedBytes = 0
-
-    var isExhausted: Bool { usedBytes >= WatchLimits.capturedBytesMax }
 }
 
 /// The streams that watch the same subject with the same options.
@@ -52,6 +52,8 @@ final class WatchGroup<Encoder: WatchEncoder>: Hashable {
     /// The most recent batch, cached because most watchers are at the same revision.
     private var latest: WatchBatch?
     private var latestMessages: MessageBatch?
+    /// About the size of the batch that the loop has last encoded and cached.
+    private(set) var cachedBytes = 0
 
     init(_ encoder: Encoder, number: Int, slot: Int, revision: Revision) {
         self.encoder = encoder
@@ -102,10 +104,12 @@ final class WatchGroup<Encoder: WatchEncoder>: Hashable {
         let bytes = events.reduce(0) {
             $0 + OverloadLimits.itemBytes + $1.key.bytes.count + (withValues ? $1.value?.count ?? 0 : 0)
         }
-        latest =
-            bytes > OverloadLimits.inlineBytesMax
-            ? jobs.encodeEvents(for: self, after: revision, through: through, state)
-            : WatchBatch(after: revision, through: through, parts: encoder.encode(events))
+        if bytes > OverloadLimits.inlineBytesMax {
+            latest = jobs.encodeEvents(for: self, after: revision, through: through, state)
+        } else {
+            latest = WatchBatch(after: revision, through: through, parts: encoder.encode(events))
+            cachedBytes = bytes
+        }
         return latest
     }
 
@@ -138,6 +142,7 @@ final class WatchGroup<Encoder: WatchEncoder>: Hashable {
         }
         let batch = MessageBatch(for: encoder, from: offset, state)
         latestMessages = batch
+        cachedBytes = batch.bytes.count
         return batch
     }
 
@@ -146,6 +151,7 @@ final class WatchGroup<Encoder: WatchEncoder>: Hashable {
     /// Releases the cached batch, unless further watchers can still join it before it is encoded.
     func forgetBatch() {
         latestMessages = nil
+        cachedBytes = 0
         if latest?.parts != nil { latest = nil }
     }
 }

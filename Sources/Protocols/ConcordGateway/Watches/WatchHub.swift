@@ -39,7 +39,10 @@ package final class WatchHub<Encoder: WatchEncoder> {
     /// The groups that may have a cached batch. Their batches are released once no watcher is ready, or when the list
     /// grows long under constant load. A group that waits for the worker returns with its batch.
     private var cachingGroups: [WatchGroup<Encoder>] = []
+    /// The sum of their `cachedBytes`.
+    private var cachedBytes = 0
     private let jobs: WatchJobs<Encoder>
+    private var nextHolderScan: UInt64 = 0
     /// The version of the tokens and roles against which all watches were last checked, or are being checked.
     private var accessVersion: UInt128 = 0
     /// The watchers whose rights must be checked again. They are sent nothing before that.
@@ -57,7 +60,7 @@ package final class WatchHub<Encoder: WatchEncoder> {
         guard count > 0 else { return jobs.hasWork ? 0 : .max }
         let mayResume = !paused.watchers.isEmpty && !gateway.exceedsResponseBytes
         return !ready.isEmpty || mayResume || jobs.hasWork || !doubted.isEmpty || !isAwake
-            ? 0 : progress.nextAt
+            ? 0 : min(progress.nextAt, jobs.blockingBudget == nil ? .max : nextHolderScan)
     }
 
     /// Starts the watches of a channel that has none.
@@ -159,12 +162,29 @@ package final class WatchHub<Encoder: WatchEncoder> {
     /// Writes events to the ready watchers, within the limits of their buffers and of one turn.
     package func serve(_ state: StateMachine) {
         if count > 0 { serveWatchers(state) } else { paused.watchers = [] }
-        jobs.start(state)
         cachingGroups += exchange(&jobs.completed, with: [])
-        if ready.isEmpty && paused.watchers.isEmpty || cachingGroups.count > WatchLimits.groupsPerTurnMax {
+        if ready.isEmpty && paused.watchers.isEmpty || cachingGroups.count > WatchLimits.groupsPerTurnMax
+            || cachedBytes > gateway.limits.batchStepBytes || jobs.blockingBudget != nil
+        {
             cachingGroups.drain { $0.forgetBatch() }
+            cachedBytes = 0
         }
+        if let budget = jobs.blockingBudget, gateway.now >= nextHolderScan { dropSlowHolders(of: budget) }
+        jobs.start(state)
         isIdle = count == 0 && jobs.isIdle
+    }
+
+    /// Disconnects the slow clients that hold the most of `budget`, if a client that reads has to wait for it.
+    private func dropSlowHolders(of budget: BatchBudget) {
+        nextHolderScan = gateway.now + WatchLimits.holderScanMilliseconds
+        guard watchers.elements.contains(where: { $0.isStarving }) else { return }
+        let holders = watchers.elements.filter { gateway.isSlowReader($0.channel) }.map { watcher in
+            (channel: watcher.channel, bytes: watcher.streams.reduce(0) { $0 + ($1.batch?.bytes(in: budget) ?? 0) })
+        }
+        for holder in holders.sorted(by: { $0.bytes > $1.bytes }) where holder.bytes > 0 {
+            guard jobs.blockingBudget === budget else { return }
+            gateway.dropSlowReader(holder.channel)
+        }
     }
 
     private func serveWatchers(_ state: StateMachine) {
@@ -209,7 +229,10 @@ package final class WatchHub<Encoder: WatchEncoder> {
 
     private func advance(_ stream: WatchStream<Encoder>, _ state: StateMachine) {
         if !stream.group.hasBatch { cachingGroups.append(stream.group) }
-        switch stream.advance(state, jobs, gateway) {
+        cachedBytes -= stream.group.cachedBytes
+        let step = stream.advance(state, jobs, gateway)
+        cachedBytes += stream.group.cachedBytes
+        switch step {
         case .bytes(let bytes): send(bytes, to: stream.watcher)
         case .end(let reason): end(stream, reason)
         }
@@ -223,8 +246,11 @@ package final class WatchHub<Encoder: WatchEncoder> {
 
     /// Makes lagging watchers capture their pending events, even if their output buffers are full.
     private func captureEvents(since: Revision, _ state: StateMachine) {
+        let bytesMax = gateway.limits.capturedBytesMax
         for group in slots.elements.sorted(by: { $0.number < $1.number }) where !group.sendsState {
-            for stream in group.streams where !stream.captureEvents(since: since, state, captureBudget, jobs) {
+            cachedBytes -= group.cachedBytes
+            for stream in group.streams
+            where !stream.captureEvents(since: since, state, captureBudget, bytesMax: bytesMax, jobs) {
                 end(stream, .compacted)
             }
             group.forgetBatch()

@@ -32,7 +32,8 @@ final class WatchJobs<Encoder: WatchEncoder> {
     /// The groups whose batches were completed since the hub last looked.
     var completed: [WatchGroup<Encoder>] = []
     private let gateway: Gateway
-    private let budget = BatchBudget()
+    /// Locks and services have a budget of their own, so that they never wait for large revisions.
+    private let budgets = (states: BatchBudget(), events: BatchBudget())
     private var stateOrders: [Order] = []
     private var rounds: [Round] = []
     private var isEncodingStates = false
@@ -44,8 +45,16 @@ final class WatchJobs<Encoder: WatchEncoder> {
 
     /// Whether `start` would begin a job.
     var hasWork: Bool { mayEncodeStates || mayEncodeEvents }
-    private var mayEncodeStates: Bool { !stateOrders.isEmpty && !isEncodingStates }
-    private var mayEncodeEvents: Bool { !rounds.isEmpty && !isEncodingEvents && !budget.isExhausted }
+    private var mayEncodeStates: Bool { !stateOrders.isEmpty && !isEncodingStates && !isUsedUp(budgets.states) }
+    private var mayEncodeEvents: Bool { !rounds.isEmpty && !isEncodingEvents && !isUsedUp(budgets.events) }
+
+    /// A budget that keeps a job from starting until watchers take or leave their batches.
+    var blockingBudget: BatchBudget? {
+        if !stateOrders.isEmpty, isUsedUp(budgets.states) { return budgets.states }
+        return !rounds.isEmpty && isUsedUp(budgets.events) ? budgets.events : nil
+    }
+
+    private func isUsedUp(_ budget: BatchBudget) -> Bool { budget.usedBytes > gateway.limits.batchBytesMax }
 
     /// Returns a batch that gets the state as it is when its job starts.
     func encodeState(for group: WatchGroup<Encoder>) -> WatchBatch {
@@ -77,17 +86,18 @@ final class WatchJobs<Encoder: WatchEncoder> {
         for order in orders { order.batch.through = state.revision }
         stateOrders = []
         isEncodingStates = true
+        let bytesMax = gateway.limits.batchStepBytes
         let encoders = orders.map { $0.group.encoder }
         gateway.offload {
             var parsed: (query: Query, state: Encoder.State)?
-            return WatchJobs.encode(encoders) { encoder in
+            return WatchJobs.encode(encoders, bytesMax: bytesMax) { encoder in
                 guard case .state(let query) = encoder.content else { return [] }
                 if parsed?.query != query { parsed = (query, Encoder.parse(state.answer(query))) }
                 return parsed.map { [encoder.encode($0.state, at: state.revision)] } ?? []
             }
         } then: { [self] results in
             isEncodingStates = false
-            let rest = complete(orders, with: results)
+            let rest = complete(orders, with: results, charging: budgets.states)
             for order in rest { order.batch.through = nil }
             stateOrders = rest + stateOrders
         }
@@ -99,22 +109,22 @@ final class WatchJobs<Encoder: WatchEncoder> {
         let orders = round.orders.removeFirst()
         let encoders = orders.map { $0.group.encoder }
         isEncodingEvents = true
+        let bytesMax = gateway.limits.batchStepBytes
         gateway.offload {
             let events = state.events(of: Set(encoders.map { $0.subject }), after: after, through: through)
-            return WatchJobs.encode(encoders) { $0.encode(events[$0.subject] ?? []) }
+            return WatchJobs.encode(encoders, bytesMax: bytesMax) { $0.encode(events[$0.subject] ?? []) }
         } then: { [self] results in
             isEncodingEvents = false
-            let rest = complete(orders, with: results)
+            let rest = complete(orders, with: results, charging: budgets.events)
             if !rest.isEmpty { rounds[0].orders.insert(rest, at: 0) }
-            for order in orders { order.batch.charge(to: budget) }
             if rounds[0].orders.isEmpty { gateway.discard(rounds.removeFirst().state) }
         }
     }
 
     /// Encodes for one group after another until the output is large enough.
-    private static func encode(_ encoders: [Encoder], _ encode: (Encoder) -> [[UInt8]]) -> [[[UInt8]]] {
+    private static func encode(_ encoders: [Encoder], bytesMax: Int, _ encode: (Encoder) -> [[UInt8]]) -> [[[UInt8]]] {
         var (results, bytes) = ([[[UInt8]]](), 0)
-        for encoder in encoders where bytes < WatchLimits.jobBytes {
+        for encoder in encoders where bytes <= bytesMax {
             let parts = encode(encoder)
             bytes += parts.reduce(0) { $0 + $1.count }
             results.append(parts)
@@ -123,9 +133,10 @@ final class WatchJobs<Encoder: WatchEncoder> {
     }
 
     /// - Returns: the orders that the job has left, and that somebody may still wait for.
-    private func complete(_ orders: [Order], with results: [[[UInt8]]]) -> [Order] {
+    private func complete(_ orders: [Order], with results: [[[UInt8]]], charging budget: BatchBudget) -> [Order] {
         for (order, parts) in zip(orders, results) {
             order.batch.parts = parts
+            order.batch.charge(to: budget)
             completed.append(order.group)
         }
         return orders.dropFirst(results.count).filter { !$0.group.streams.isEmpty }

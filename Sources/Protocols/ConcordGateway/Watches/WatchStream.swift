@@ -44,6 +44,11 @@ final class WatchStream<Encoder: WatchEncoder> {
         if case .batch(let batch) = sending { batch.parts != nil } else { isBehind }
     }
 
+    /// The batch that the stream is sending, or waits for.
+    var batch: WatchBatch? {
+        if case .batch(let batch) = sending { batch } else { nil }
+    }
+
     /// Records that the subject changed after `revision`. An up-to-date watcher first skips ahead to that revision.
     func wake(since revision: Revision) {
         skip(to: revision)
@@ -58,12 +63,12 @@ final class WatchStream<Encoder: WatchEncoder> {
     /// Captures all pending events in a batch, so that compaction cannot discard them.
     /// - Parameter since: where this turn's changes begin. A stream that is further behind gets only one scan.
     /// - Returns: false if some have already been compacted.
-    func captureEvents(since: Revision, _ state: StateMachine, _ budget: BatchBudget, _ jobs: WatchJobs<Encoder>)
-        -> Bool
-    {
+    func captureEvents(
+        since: Revision, _ state: StateMachine, _ budget: BatchBudget, bytesMax: Int, _ jobs: WatchJobs<Encoder>
+    ) -> Bool {
         guard isBehind, sending == nil, offset == nil, !group.sendsState else { return true }
         // Without budget, the watcher keeps reading from the history and may find it compacted.
-        if budget.isExhausted, group.cachedBatch(after: revision, state, isWhole: true) == nil { return true }
+        if budget.usedBytes >= bytesMax, group.cachedBatch(after: revision, state, isWhole: true) == nil { return true }
         let batch =
             revision >= since
             ? group.wholeBatch(after: revision, state, jobs) : group.batch(after: revision, state, isWhole: true, jobs)
@@ -147,6 +152,11 @@ final class Watcher<Encoder: WatchEncoder> {
     }
 
     var hasRoom: Bool { channel.output.count < channel.streamBytes }
+
+    /// Whether the client has read everything, and waits for the worker.
+    var isStarving: Bool {
+        channel.output.isEmpty && streams.contains { $0.batch != nil && !$0.canAdvance }
+    }
 
     /// The watches that can advance. Those that lag the most come first, so that a busy watch cannot starve the others.
     var laggingStreams: [WatchStream<Encoder>] {

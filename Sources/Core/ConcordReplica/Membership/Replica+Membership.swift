@@ -185,4 +185,7 @@ extension Replica {
         let members = peers.members.filter { $0.id != record.id }.map(address)
         return Set(listed + members + peers.nonMemberAddresses).sorted()
     }
+
+    /// It changes only in a turn that reports `targets`.
+    package var observers: Set<MemberID> { Set(peers.members.filter { $0.role == .observer }.map(\.id)) }
 }

@@ -17,6 +17,8 @@ package final class PeerNetwork {
     package var events: [Event] = []
     package var credentials: PeerCredentials
     package var handshakes = HandshakeQueue()
+    /// The members that nothing waits for.
+    package var observers: Set<MemberID> = []
 
     private let poller: Poller
     private let log: Logger
@@ -72,12 +74,12 @@ package final class PeerNetwork {
         // The peer is not connected, so drop the message. Raft retransmits as needed.
     }
 
-    /// Flushes the messages queued in this turn, once per peer.
-    package func flush(now: UInt64) {
+    /// Flushes the messages queued in this turn, once per peer: either for the observers, or for all others.
+    package func flush(now: UInt64, toObservers: Bool = false) {
         for link in links {
-            guard let outbound = link.outbound, outbound.identity != nil, let end = outbound.flush(now: now) else {
-                continue
-            }
+            guard let outbound = link.outbound, let id = outbound.identity?.id, observers.contains(id) == toObservers,
+                let end = outbound.flush(now: now)
+            else { continue }
             finish(link, end, now: now)
         }
     }

@@ -125,7 +125,7 @@ final class ServerLoop: MemberOwner {
             drainGateway()
             ingress.close()
         }
-        peers.setTargets(replica.targets, now: now)
+        follow(targets: replica.targets)
         member.beginTurn(now: now, wallMilliseconds: SystemClock.wallMilliseconds())
         member.endTurn(self)
         _ = turns.takeWork(threadNanoseconds: SystemClock.threadTimeNanoseconds())
@@ -299,7 +299,7 @@ final class ServerLoop: MemberOwner {
         // The peers answer while the replies are delivered. An answer that missed the next turn as well would make a
         // leader that is short of processor time step down.
         peers.flush(now: now)
-        if let targets = effects.targets { peers.setTargets(targets, now: now) }
+        if let targets = effects.targets { follow(targets: targets) }
         for notice in effects.notices { report(notice) }
         if let reason = effects.halt { halt(reason) }
         if let thread = join, !hasJoined, member.withReplica({ $0.hasJoined }) {
@@ -307,6 +307,11 @@ final class ServerLoop: MemberOwner {
             thread.stop()
             hasJoined = true
         }
+    }
+
+    private func follow(targets: [String]) {
+        peers.setTargets(targets, now: now)
+        peers.observers = member.withReplica { $0.observers }
     }
 
     private func start(_ job: ReplicaJob) {
@@ -320,6 +325,8 @@ final class ServerLoop: MemberOwner {
         // At a shutdown there may be no next turn.
         let budget = member.shutdown.isUnderWay || exit != nil ? nil : ServerLimits.sendNanosecondsPerTurn
         for port in ingress.ports { port.flush(scratch: scratch, nanoseconds: budget) }
+        // No reply waits for a send to an observer.
+        if !peers.observers.isEmpty { peers.flush(now: now, toObservers: true) }
     }
 
     func observeStatus() {

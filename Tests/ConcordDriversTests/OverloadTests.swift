@@ -1,3 +1,4 @@
+import ConcordBytes
 import ConcordDrivers
 import ConcordEndpoints
 import ConcordGateway
@@ -28,6 +29,25 @@ import Testing
         driver.flush()
         driver.port.tick()
         #expect(try driver.response(on: clients[0]).hasPrefix("HTTP/1.1 404"))
+    }
+
+    @Test(arguments: [false, true])
+    func `under overload, a few pipelined requests are served and share a send, unless one hangs`(hangs: Bool) throws {
+        server.limits.admittedRequestsMax = 1
+        let clients = try [read, read].map { try send($0) }
+        serveQueue(at: OverloadLimits.standingQueueMilliseconds)
+        server.limits.admittedRequestsMax = 100
+        server.serveQueue(isInputDrained: true, hasRunnable: true)
+        try clients[0].stream.sendAll(Array(String(repeating: read, count: 6).utf8), deadline: .max)
+        #expect(try statuses(on: clients[0]) == [])
+        answer(0)
+        #expect(try statuses(on: clients[0]) == [404, 429, 429])
+        for position in 2...4 {
+            answer(position)
+            #expect(try statuses(on: clients[0]) == [])
+        }
+        if hangs { driver.tick(2000) } else { answer(5) }
+        #expect(try statuses(on: clients[0]) == Array(repeating: 404, count: hangs ? 3 : 4))
     }
 
     @Test func `unread responses share a budget, and slow readers make way`() throws {
@@ -82,6 +102,15 @@ import Testing
         let instance = ServiceInstanceView(
             id: [0x61], document: Array(document.utf8), isDraining: false, lease: LeaseID(1), revision: .zero)
         return .coordination(.instances(Array(repeating: instance, count: count)))
+    }
+
+    /// Returns the status of each response that arrives within a few turns.
+    private func statuses(on client: ConnectionDriver.Client) throws -> [Int] {
+        var (turns, input) = (0..<3, ByteQueue())
+        try driver.run { turns.popFirst() == nil }
+        _ = client.stream.socket.receive(into: &input, scratch: ScratchBuffer())
+        let text = String(decoding: input.take(input.count), as: UTF8.self)
+        return text.split(separator: "HTTP/1.1 ").compactMap { Int($0.prefix(3)) }
     }
 
     private func isRefused(_ client: ConnectionDriver.Client) throws -> Bool {

@@ -69,6 +69,8 @@ package final class Channel {
     package var wantsInput = true
     /// Whether further input would have to wait for a request that counts towards admission.
     package var isOccupied = false
+    /// Whether `output` may wait for the response to that request under overload, so that they share a send.
+    package var expectsOutput = false
     /// Whether `wake` has only begun a request that will mark the channel dirty, so that `didSend` need not follow.
     package var isQuiet = false
     /// The memory that the front end holds for this client outside `input` and `output`.

@@ -110,6 +110,8 @@ package enum ServerLimits {
 
     /// How long a client may go without reading any of a pending response.
     package static let sendMilliseconds: UInt64 = 10_000
+    /// Under overload, responses to pipelined requests wait for the next one if the last send is more recent than this.
+    static let heldOutputMilliseconds: UInt64 = 500
     /// The time that each port may spend on sending per turn. One change can wake thousands of watchers.
     package static let sendNanosecondsPerTurn: UInt64 = 6_000_000
     /// How long the input of a closed connection is still read, so that the client gets its last response.

@@ -7,6 +7,9 @@ package enum ConnectionLimits {
     static let waitGraceMilliseconds: UInt64 = 1000
     /// The maximum number of locally answered requests per connection and turn.
     static let requestsPerTurn = 32
+    /// Under overload, a connection keeps this many pipelined requests, if they are small and of one size. They share a
+    /// read and a send, which pays for refusing the older ones.
+    static let keptRequestsMax = 4
 
     /// The time allowed from the first byte of a request to the end of its head.
     static let headMilliseconds: UInt64 = 5000

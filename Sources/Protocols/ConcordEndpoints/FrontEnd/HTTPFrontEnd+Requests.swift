@@ -69,8 +69,10 @@ extension HTTPFrontEnd {
         }
         if isUrgent { return nil }
         if let reason = connection.channel.origin.excess { return reason }
-        // A client that pipelines does not slow down when responses do. Only its newest request is kept.
-        return gateway.isShedding && !connection.channel.input.isEmpty ? .queue : nil
+        // A client that pipelines does not slow down when responses do. Only its newest requests are kept.
+        guard gateway.isShedding else { return nil }
+        let laterBytesMax = (ConnectionLimits.keptRequestsMax - 1) * connection.requestBytes
+        return connection.channel.input.count > min(laterBytesMax, OverloadLimits.smallBytes) ? .queue : nil
     }
 
     private func principal(of request: HTTPRequest, on connection: ServedConnection) -> Principal {

@@ -86,7 +86,9 @@ package final class HTTPFrontEnd: FrontEnd {
 
     package func wake(_ channel: Channel) -> Bool {
         guard let connection = connections[channel.slot] else { return false }
+        let unsent = channel.output.count
         parse(connection)
+        channel.expectsOutput = channel.isOccupied && channel.output.count == unsent
         connection.updateHeldBytes()
         limitInput(of: connection)
         channel.isQuiet = channel.isOccupied && channel.input.isEmpty && channel.wantsInput

@@ -231,11 +231,7 @@ package final class StreamPort: Port {
     private func flush(_ link: StreamLink) {
         let (channel, now) = (link.channel, gateway.now)
         if link.isInReserve != (channel.origin.excess != nil) { updateReserve(for: link) }
-        // Output that is held back for the next turn must not run into the send timeout.
-        let mayWait = now < channel.lastSent + ServerLimits.sendMilliseconds / 2 && channel.stage == .open
-        if link.lingersSince != nil || channel.isReadPaused && channel.isRunnable && mayWait && !gateway.isOutOfMemory {
-            return
-        }
+        if link.lingersSince != nil || channel.isReadPaused && holdsBackOutput(of: link) { return }
         if channel.resetsIfCutShort, !link.resetsOnClose { link.resetsOnClose = true }
         if channel.stage != .closed, link.send(now: now) {
             gateway.didSend(on: channel)
@@ -249,6 +245,17 @@ package final class StreamPort: Port {
             link.socket.shutdownWrite()
         }
         if channel.stage == .closed && link.lingersSince == nil || !updateInterest(of: link) { drop(link) }
+    }
+
+    /// Whether the output of a connection that pipelines under overload waits for more, to share a send with it.
+    private func holdsBackOutput(of link: StreamLink) -> Bool {
+        let channel = link.channel
+        guard channel.stage == .open, !gateway.isOutOfMemory else { return false }
+        // Output that is held back for the next turn must not run into the send timeout.
+        if channel.isRunnable { return gateway.now < channel.lastSent + ServerLimits.sendMilliseconds / 2 }
+        return channel.expectsOutput && channel.isOccupied && link.interest.isEmpty
+            && channel.output.count < OverloadLimits.smallBytes
+            && gateway.now < channel.lastSent + ServerLimits.heldOutputMilliseconds
     }
 
     /// - Returns: false if the registration with epoll fails.
@@ -266,6 +273,8 @@ package final class StreamPort: Port {
         listener.tick(now: gateway.now)
         for key in wheel.advance(to: gateway.now) {
             guard let link = links[key] else { continue }
+            // The response for which its output waits may take long.
+            if link.channel.isReadPaused, !link.channel.output.isEmpty { gateway.markDirty(link.channel) }
             if deadline(of: link) > gateway.now { scheduleCheck(of: link) } else { timeOut(link) }
         }
     }

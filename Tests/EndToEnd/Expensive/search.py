@@ -131,6 +131,14 @@ def replay(case: Case) -> Result:
         return result
 
 
+def confirmed(result: Result) -> Result:
+    """Replays a long turn on a new member. A virtual machine may charge a thread for its host's time."""
+    if not 1 < result.excess("turn") <= DOUBTFUL_EXCESS:
+        return result
+    turn_ms = min(result.cost.turn_ms, replay(result.case).cost.turn_ms)
+    return Result(result.case, result.cost._replace(turn_ms=turn_ms))
+
+
 class Search:
     def __init__(self, seed: int, worlds: list[str]) -> None:
         self.source = random.Random(seed)
@@ -220,13 +228,12 @@ class Search:
                     pool[key] = result
 
     def confirm(self) -> None:
-        """Replays a long turn on a new member. A virtual machine may charge a thread for its host's time."""
         for key, result in self.suspects.items():
             measure, known = key[1], self.findings.get(key)
             if known and result.amount(measure) < 2 * known.amount(measure):
                 continue
-            if measure == "turn" and result.excess(measure) <= DOUBTFUL_EXCESS:
-                first, result = result, min(result, replay(result.case), key=lambda it: it.cost.turn_ms)
+            if measure == "turn":
+                first, result = result, confirmed(result)
                 if result.excess(measure) <= 1:
                     print(f"not repeated ({result.cost.turn_ms:.0f} ms): {first.describe(measure)}", flush=True)
             if result.excess(measure) > 1:

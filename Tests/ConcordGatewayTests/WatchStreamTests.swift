@@ -1,6 +1,7 @@
 import ConcordEndpoints
 import ConcordGateway
 import ConcordModel
+import ConcordScenarios
 import ConcordScripted
 import ConcordState
 import Testing
@@ -82,7 +83,7 @@ import Testing
             more = try member.response(on: stalled).utf8.count
             received += more
         } while more > 0
-        #expect((1 << 20..<8 << 20).contains(received))
+        #expect((1 << 20..<10 << 20).contains(received))
     }
 
     @Test func `a watch with a backlog does not starve the others on its stream`() throws {

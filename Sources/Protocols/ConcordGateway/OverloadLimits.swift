@@ -16,7 +16,7 @@ package struct OverloadLimits: Sendable {
     /// What the worker may encode for watchers that have yet to take it: this much of events, and as much of states.
     var batchBytesMax: Int { responseBytesMax / 4 }
     /// A job for watchers stops after this much output. The loop keeps as much of its own for watchers that come later.
-    var batchStepBytes: Int { responseBytesMax / 16 }
+    var batchStepBytes: Int { max(1, responseBytesMax / 8) }
     /// How many connections may wait for changes. The rest of them, and of the replica's table, is for other requests.
     package var waitsMax = 8000
     /// The memory of all connections and their watches. It binds only a member with a memory limit.

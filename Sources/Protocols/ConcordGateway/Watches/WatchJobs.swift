@@ -124,7 +124,7 @@ final class WatchJobs<Encoder: WatchEncoder> {
     /// Encodes for one group after another until the output is large enough.
     private static func encode(_ encoders: [Encoder], bytesMax: Int, _ encode: (Encoder) -> [[UInt8]]) -> [[[UInt8]]] {
         var (results, bytes) = ([[[UInt8]]](), 0)
-        for encoder in encoders where bytes <= bytesMax {
+        for encoder in encoders where bytes < bytesMax {
             let parts = encode(encoder)
             bytes += parts.reduce(0) { $0 + $1.count }
             results.append(parts)

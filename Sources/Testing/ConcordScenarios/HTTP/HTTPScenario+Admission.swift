@@ -44,8 +44,9 @@ extension HTTPScenario {
 
         let waited = min(patience, fork(among: [0, 499, 500, 1000]))
         try pass(waited)
-        try send(.live, .version, .version, on: shared())
-        for reply in [Reply.alive, waited < 500 ? .version : .refused("queue"), .version] {
+        try send(.live, .version, .version, .version, .version, .version, on: shared())
+        for reply in [Reply.alive, waited < 500 ? .version : .refused("queue"), .version, .version, .version, .version]
+        {
             try expect(reply, on: shared())
         }
         try expire(admitted[0], on: links[0])

@@ -171,6 +171,24 @@ import Testing
         #expect(zip(counts.dropFirst(), counts).map(-).max() ?? 0 <= 2000)
     }
 
+    @Test(arguments: [0, 4, 8, 12])
+    func `a watch that starts while its first revision is being scanned gets all of it`(turnsLater: Int) {
+        var budgets = EtcdBudgets()
+        budgets.scanStride = 2
+        let etcd = EtcdHarness(budgets: budgets)
+        let (early, late) = (etcd.dial(), etcd.dial())
+        _ = early.call(Self.watch, [creation()])
+        _ = etcd.exchange(early) + etcd.exchange(late)
+        let revision = Int64(etcd.state.etcdRevision + 1)
+        etcd.workClock.nanosecondsPerLook = 2 * OverloadLimits.turnNanoseconds
+        let steps = (1...100).map { EtcdTransaction.Step.put(EtcdPut([$0], [])) }
+        etcd.scripted.send(
+            .write(.etcd(.transaction(EtcdTransaction(then: steps))), .none), to: etcd.members[etcd.leader])
+        etcd.step(atMost: turnsLater)
+        _ = late.call(Self.watch, [creation { $0.with(3, "", revision) }])
+        #expect(messages(etcd.exchange(late)).flatMap(\.events).count == 100)
+    }
+
     @Test func `watches that the history overtakes fall behind over many turns, and later ones go on`() {
         var budgets = EtcdBudgets()
         budgets.scanStride = 2

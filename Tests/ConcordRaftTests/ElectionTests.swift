@@ -169,6 +169,16 @@ struct ElectionTests {
         #expect(node.term == 3 && node.leader == nil, "without a leader, the member adopts the term")
     }
 
+    @Test func `followers of one leader time out at different moments`() {
+        let deadlines = (1...50).map { seed in
+            var node = TestNode(1, seed: UInt64(seed))
+            node.receive(message(2, 1, 1, heartbeat()))
+            node.turn(at: RaftSettings().electionTimeoutMilliseconds - 1)
+            return node.raft.nextDeadline
+        }
+        #expect(Set(deadlines).count > 25)
+    }
+
     @Test func `granting a pre-vote neither resets the election timer nor clears the leader`() {
         var node = TestNode(1)
         node.receive(message(2, 1, 1, heartbeat()))

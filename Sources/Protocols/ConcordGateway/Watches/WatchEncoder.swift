@@ -49,6 +49,11 @@ package enum WatchLimits {
     static let eventsPerStep = 500
     /// The retry delay when a read barrier has not yet confirmed watch progress.
     static let progressRetryMilliseconds: UInt64 = 50
-    /// The interval between scans of all watches, while the worker lacks memory.
-    static let holderScanMilliseconds: UInt64 = 250
+    /// The interval between scans of all watches while the worker lacks memory: one millisecond for so many watches.
+    static let watchesPerScanMillisecond = 1000
+    static let holderScanMilliseconds: ClosedRange<UInt64> = 5...250
+    /// How long a client may leave its output unread before its batch is released for another.
+    static let stallMilliseconds: UInt64 = 20
+    /// How often one batch is encoded again for a stream. The largest transaction has fewer parts.
+    static let releasesMax: UInt8 = 8
 }

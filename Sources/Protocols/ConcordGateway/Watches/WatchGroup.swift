@@ -28,7 +28,8 @@ final class WatchBatch {
         budget.usedBytes += bytesCount
     }
 
-    func bytes(in budget: BatchBudget) -> Int { self.budget === budget ? bytesCount : 0 }
+    func isCharged(to budget: BatchBudget) -> Bool { self.budget === budget }
+    func bytes(in budget: BatchBudget) -> Int { isCharged(to: budget) ? bytesCount : 0 }
 }
 
 /// The memory of batches that slow watchers can keep from being released.
@@ -84,7 +85,10 @@ final class WatchGroup<Encoder: WatchEncoder>: Hashable {
     /// Returns the changes after `revision`. If they are too large for a turn, a job fills in the batch later.
     /// - Parameter isWhole: whether to return all changes, ignoring the limits of a step.
     /// - Returns: `nil` if the revision has been compacted.
-    func batch(after revision: Revision, _ state: StateMachine, isWhole: Bool, _ jobs: WatchJobs<Encoder>)
+    func batch(
+        after revision: Revision, _ state: StateMachine, isWhole: Bool, _ jobs: WatchJobs<Encoder>,
+        isUrgent: Bool = false
+    )
         -> WatchBatch?
     {
         if let cached = cachedBatch(after: revision, state, isWhole: isWhole) { return cached }
@@ -95,7 +99,7 @@ final class WatchGroup<Encoder: WatchEncoder>: Hashable {
         guard revision < state.revision else { return WatchBatch(after: revision, through: revision, parts: []) }
         guard revision.next >= state.historyFloor else { return nil }
         if let large = state.largeRevision(after: revision) {
-            latest = jobs.encodeEvents(for: self, after: revision, through: large, state)
+            latest = jobs.encodeEvents(for: self, after: revision, through: large, state, isUrgent: isUrgent)
             return latest
         }
         let (events, through) = state.events(
@@ -105,11 +109,21 @@ final class WatchGroup<Encoder: WatchEncoder>: Hashable {
             $0 + OverloadLimits.itemBytes + $1.key.bytes.count + (withValues ? $1.value?.count ?? 0 : 0)
         }
         if bytes > OverloadLimits.inlineBytesMax {
-            latest = jobs.encodeEvents(for: self, after: revision, through: through, state)
+            latest = jobs.encodeEvents(for: self, after: revision, through: through, state, isUrgent: isUrgent)
         } else {
             latest = WatchBatch(after: revision, through: through, parts: encoder.encode(events))
             cachedBytes = bytes
         }
+        return latest
+    }
+
+    /// Returns a batch with the same parts as an earlier one, or `nil` if its revisions have been compacted.
+    func batch(after revision: Revision, through: Revision, _ state: StateMachine, _ jobs: WatchJobs<Encoder>)
+        -> WatchBatch?
+    {
+        if let latest, latest.after == revision, latest.through == through { return latest }
+        if revision.next < state.historyFloor { return nil }
+        latest = jobs.encodeEvents(for: self, after: revision, through: through, state)
         return latest
     }
 

@@ -41,8 +41,8 @@ package final class WatchHub<Encoder: WatchEncoder> {
     private var cachingGroups: [WatchGroup<Encoder>] = []
     /// The sum of their `cachedBytes`.
     private var cachedBytes = 0
-    private let jobs: WatchJobs<Encoder>
-    private var nextHolderScan: UInt64 = 0
+    let jobs: WatchJobs<Encoder>
+    var nextHolderScan: UInt64 = 0
     /// The version of the tokens and roles against which all watches were last checked, or are being checked.
     private var accessVersion: UInt128 = 0
     /// The watchers whose rights must be checked again. They are sent nothing before that.
@@ -74,6 +74,7 @@ package final class WatchHub<Encoder: WatchEncoder> {
             if start.offset != nil { channel.append(encoder.encode(.progress(start.revision, next: start.offset))) }
             return stream
         }
+        watcher.hasCaughtUp = starts.allSatisfy { $0.listing == nil && $0.revision >= gateway.member.status.revision }
         watchers.insert(watcher, at: channel.slot)
         count += 1
         isIdle = false
@@ -169,22 +170,9 @@ package final class WatchHub<Encoder: WatchEncoder> {
             cachingGroups.drain { $0.forgetBatch() }
             cachedBytes = 0
         }
-        if let budget = jobs.blockingBudget, gateway.now >= nextHolderScan { dropSlowHolders(of: budget) }
+        if let budget = jobs.blockingBudget, gateway.now >= nextHolderScan { reclaim(budget, state) }
         jobs.start(state)
         isIdle = count == 0 && jobs.isIdle
-    }
-
-    /// Disconnects the slow clients that hold the most of `budget`, if a client that reads has to wait for it.
-    private func dropSlowHolders(of budget: BatchBudget) {
-        nextHolderScan = gateway.now + WatchLimits.holderScanMilliseconds
-        guard watchers.elements.contains(where: { $0.isStarving }) else { return }
-        let holders = watchers.elements.filter { gateway.isSlowReader($0.channel) }.map { watcher in
-            (channel: watcher.channel, bytes: watcher.streams.reduce(0) { $0 + ($1.batch?.bytes(in: budget) ?? 0) })
-        }
-        for holder in holders.sorted(by: { $0.bytes > $1.bytes }) where holder.bytes > 0 {
-            guard jobs.blockingBudget === budget else { return }
-            gateway.dropSlowReader(holder.channel)
-        }
     }
 
     private func serveWatchers(_ state: StateMachine) {
@@ -209,7 +197,7 @@ package final class WatchHub<Encoder: WatchEncoder> {
         var isOver = false
         for _ in 0..<ready.count where !isOver {
             guard let watcher = ready.popFirst() else { break }
-            guard watcher.channel.stage == .closed || !gateway.exceedsResponseBytes(for: watcher.channel) else {
+            guard watcher.channel.stage == .closed || !mustPause(watcher) else {
                 paused.watchers.append(watcher)
                 continue
             }

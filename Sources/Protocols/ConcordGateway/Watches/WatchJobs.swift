@@ -14,10 +14,13 @@ final class WatchJobs<Encoder: WatchEncoder> {
         let state: StateMachine
         let after: Revision
         let through: Revision
+        /// Whether its streams have kept up so far. Such rounds come first.
+        let isUrgent: Bool
         /// In parts of `WatchLimits.groupsPerTurnMax`, each for one job.
         var orders: [[Order]] = []
 
-        init(_ state: StateMachine, after: Revision, through: Revision) {
+        init(_ state: StateMachine, after: Revision, through: Revision, isUrgent: Bool) {
+            self.isUrgent = isUrgent
             self.state = state
             self.after = after
             self.through = through
@@ -63,12 +66,15 @@ final class WatchJobs<Encoder: WatchEncoder> {
         return batch
     }
 
-    func encodeEvents(for group: WatchGroup<Encoder>, after: Revision, through: Revision, _ state: StateMachine)
+    func encodeEvents(
+        for group: WatchGroup<Encoder>, after: Revision, through: Revision, _ state: StateMachine,
+        isUrgent: Bool = false
+    )
         -> WatchBatch
     {
         let batch = WatchBatch(after: after, through: through)
-        let known = rounds.lastIndex { $0.after == after && $0.through == through }
-        if known == nil { rounds.append(Round(state, after: after, through: through)) }
+        let known = rounds.lastIndex { $0.after == after && $0.through == through && $0.isUrgent == isUrgent }
+        if known == nil { rounds.append(Round(state, after: after, through: through, isUrgent: isUrgent)) }
         rounds[known ?? rounds.count - 1].add((group, batch))
         return batch
     }
@@ -104,7 +110,8 @@ final class WatchJobs<Encoder: WatchEncoder> {
     }
 
     private func startEvents() {
-        let round = rounds[0]
+        let place = rounds.firstIndex { $0.isUrgent } ?? 0
+        let round = rounds[place]
         let (state, after, through) = (round.state, round.after, round.through)
         let orders = round.orders.removeFirst()
         let encoders = orders.map { $0.group.encoder }
@@ -116,8 +123,8 @@ final class WatchJobs<Encoder: WatchEncoder> {
         } then: { [self] results in
             isEncodingEvents = false
             let rest = complete(orders, with: results, charging: budgets.events)
-            if !rest.isEmpty { rounds[0].orders.insert(rest, at: 0) }
-            if rounds[0].orders.isEmpty { gateway.discard(rounds.removeFirst().state) }
+            if !rest.isEmpty { rounds[place].orders.insert(rest, at: 0) }
+            if rounds[place].orders.isEmpty { gateway.discard(rounds.remove(at: place).state) }
         }
     }
 

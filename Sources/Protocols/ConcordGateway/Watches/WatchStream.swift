@@ -10,6 +10,8 @@ final class WatchStream<Encoder: WatchEncoder> {
     private enum Sending {
         case listing(Listing)
         case batch(WatchBatch)
+        /// A batch that was released halfway, and is encoded again once the channel has room.
+        case released(through: Revision)
     }
 
     private final class Listing {
@@ -28,6 +30,10 @@ final class WatchStream<Encoder: WatchEncoder> {
     /// For a topic, the offset of the next message to send, which is the cursor instead of `revision`.
     private(set) var offset: UInt64?
     private var partsSent: UInt32 = 0
+    /// How often the current batch may still be released.
+    private var releasesLeft = WatchLimits.releasesMax
+    /// Whether the client has taken its last batch of several parts without a release.
+    private var hasKeptUp = false
     /// Whether the subject may have changed since `revision`. If false, the watcher is up to date with this member.
     private(set) var isBehind = true
 
@@ -49,8 +55,21 @@ final class WatchStream<Encoder: WatchEncoder> {
         if case .batch(let batch) = sending { batch } else { nil }
     }
 
+    /// Whether the batch could be encoded again.
+    func canRelease(_ state: StateMachine) -> Bool {
+        releasesLeft > 0 && (group.sendsState || revision.next >= state.historyFloor)
+    }
+
+    func releaseBatch() {
+        guard let through = batch?.through else { return }
+        releasesLeft -= 1
+        hasKeptUp = false
+        sending = partsSent == 0 ? nil : .released(through: through)
+    }
+
     /// Records that the subject changed after `revision`. An up-to-date watcher first skips ahead to that revision.
     func wake(since revision: Revision) {
+        if !isBehind, sending == nil, watcher.channel.output.isEmpty { watcher.hasCaughtUp = true }
         skip(to: revision)
         isBehind = true
     }
@@ -74,6 +93,7 @@ final class WatchStream<Encoder: WatchEncoder> {
             ? group.wholeBatch(after: revision, state, jobs) : group.batch(after: revision, state, isWhole: true, jobs)
         guard let batch else { return false }
         batch.charge(to: budget)
+        releasesLeft = 0
         sending = .batch(batch)
         return true
     }
@@ -106,8 +126,15 @@ final class WatchStream<Encoder: WatchEncoder> {
             if nodes == nil { endListing(gateway) }
             return .bytes(group.encoder.encode(nodes.map(WatchNotice.initial) ?? .synced(revision)))
         case .batch(let batch): return .bytes(next(of: batch, state))
+        case .released(let through):
+            guard let batch = group.batch(after: revision, through: through, state, jobs) else {
+                return .end(.compacted)
+            }
+            return .bytes(next(of: batch, state))
         case nil:
-            guard let batch = group.batch(after: revision, state, isWhole: false, jobs) else { return .end(.compacted) }
+            guard let batch = group.batch(after: revision, state, isWhole: false, jobs, isUrgent: hasKeptUp) else {
+                return .end(.compacted)
+            }
             return .bytes(next(of: batch, state))
         }
     }
@@ -120,6 +147,8 @@ final class WatchStream<Encoder: WatchEncoder> {
             partsSent += 1
         } else {
             partsSent = 0
+            if parts.count > 1, releasesLeft == WatchLimits.releasesMax { hasKeptUp = true }
+            releasesLeft = WatchLimits.releasesMax
             sending = nil
             revision = through
             isBehind = revision < (group.sendsState ? group.changedAt : state.revision)
@@ -145,6 +174,8 @@ final class Watcher<Encoder: WatchEncoder> {
     var allowed: (version: UInt128, until: UInt64) = (0, 0)
     /// Whether the watcher waits in the hub for a check of its rights.
     var isInDoubt = false
+    /// Whether the client has ever waited for the next change with nothing left to read.
+    var hasCaughtUp = false
 
     init(_ channel: Channel, _ principal: Principal) {
         self.channel = channel

@@ -81,8 +81,11 @@ package final class HistoryRecorder: Sendable {
 
     func record(healed fault: FaultRecord) {
         record(fault: "\(fault.name)-healed", fault.effect.map(HistoryValue.text) ?? .null, isCounted: false)
-        state.withLock { $0.faults.append(fault) }
+        add(fault)
     }
+
+    /// Adds a fault whose end is in the history already.
+    func add(_ fault: FaultRecord) { state.withLock { $0.faults.append(fault) } }
 
     /// Records something that is over, as an operation that a checker can read.
     func note(_ function: String, _ argument: HistoryValue, key: String? = nil, from start: Int64, to end: Int64?) {

@@ -1,7 +1,6 @@
 import ConcordChecker
 package import ConcordCommandLine
 import Foundation
-import Synchronization
 
 /// A cluster that the user runs. Clients address its members by their position in `--endpoints` in place of a port.
 package struct RemoteCluster: Sendable {
@@ -19,11 +18,7 @@ package struct RemoteCluster: Sendable {
     private let name = "concord-jepsen-" + String(UInt64.random(in: 1 << 60 ... .max), radix: 16)
     private let token: String?
     private let transport: Send
-    private let failures = FailureCount()
-
-    private final class FailureCount: Sendable {
-        let count = Atomic(0)
-    }
+    let tally = FailureTally()
 
     init(_ options: RemoteOptions, connect: Connect) throws {
         endpoints = options.endpoints
@@ -49,36 +44,50 @@ package struct RemoteCluster: Sendable {
         // The cluster remembers the keys of earlier runs.
         request.headers = request.headers.map { $0.name == "Idempotency-Key" ? ($0.name, "\(name)-\($0.value)") : $0 }
         if let token { request.headers.append(("Authorization", "Bearer \(token)")) }
+        let fault = tally.fault
         let reply = transport(request, member, time)
-        if reply.isFailureOfMember { failures.count.add(1, ordering: .relaxed) }
+        tally.count(member: member, sentDuring: fault, hasFailed: reply.isFailureOfMember)
         return reply
     }
 
-    /// The requests that a member has failed so far. A refusal by the state or by a quota is not among them.
-    var failuresCount: Int { failures.count.load(ordering: .relaxed) }
-
     /// Says which cluster and which builds are tested, as far as the token may know.
-    func describe() -> [String] {
+    /// - Throws: if two endpoints lead to the same member.
+    func describe() throws -> [String] {
         var id: String?
         if case .answered(let answer) = send(read, to: 0, within: .seconds(5)) {
             id = answer.headers["concord-cluster"]
         }
+        let statuses = endpoints.indices.map { document("/v1/status", at: $0) }
+        let ids = statuses.map { $0?["member"]?.text }
+        for (member, id) in ids.enumerated() where id != nil {
+            guard let first = ids.firstIndex(of: id), first < member else { continue }
+            throw RunError("\(endpoints[first]) and \(endpoints[member]) are the same member; give one URL for each")
+        }
         let members = endpoints.indices.map { member -> String in
             let head = "m\(member + 1) is \(endpoints[member])"
-            guard let status = status(of: member) else {
+            guard let status = statuses[member] else {
                 return "\(head), whose name, version and role are unknown; the token needs cluster:read"
             }
             let facts = ["name", "version", "build", "role"].map { "\($0) \(status[$0]?.text ?? "unknown")" }
             return "\(head): \(facts.joined(separator: ", "))"
         }
-        return ["the cluster is \(id ?? "unnamed")"] + members
+        return ["the cluster is \(id ?? "unnamed")"] + members + describeOthers(than: ids)
+    }
+
+    private func describeOthers(than ids: [String?]) -> [String] {
+        guard !ids.contains(nil), let members = document("/v1/cluster", at: 0)?["members"]?.list else {
+            return ["it is unknown whether --endpoints names every member, and each only once"]
+        }
+        return members.filter { !ids.contains($0["id"]?.text) }.map {
+            "the member \($0["name"]?.text ?? "without a name") is not among --endpoints, and got no request and no fault"
+        }
     }
 
     /// The position of the member that says it leads; `nil` if none does, or the token may not ask.
-    var leader: Int? { endpoints.indices.first { status(of: $0)?["role"] == .text("leader") } }
+    var leader: Int? { endpoints.indices.first { document("/v1/status", at: $0)?["role"] == .text("leader") } }
 
-    private func status(of member: Int) -> HistoryValue? {
-        guard case .done(let answer) = send(.init("GET", "/v1/status"), to: member, within: .seconds(5)).effect else {
+    private func document(_ target: String, at member: Int) -> HistoryValue? {
+        guard case .done(let answer) = send(.init("GET", target), to: member, within: .seconds(5)).effect else {
             return nil
         }
         return answer.document
@@ -88,19 +97,30 @@ package struct RemoteCluster: Sendable {
     func prepare() throws {
         for member in endpoints.indices {
             let request: HTTPClient.Request = member == 0 ? .init("PUT", "/v1/kv\(root)", body: []) : read
-            guard let reason = failure(of: request, at: member) else { continue }
+            guard let reason = send(request, to: member, within: .seconds(5)).failure else { continue }
             throw RunError("\(endpoints[member]) does not serve \(root): \(reason)")
         }
     }
 
-    /// - Returns: the endpoints through which no write was committed in time.
-    func waitUntilServing() -> [EndpointURL] {
-        var waiting = Array(endpoints.indices)
+    /// - Returns: why each endpoint through which no write was committed in time has failed.
+    /// - Throws: `Refusal` if every member refuses this caller, which says nothing against the cluster.
+    func waitUntilServing() throws -> [String] {
+        var waiting = endpoints.indices.map { (member: $0, reply: Reply.unsent("not tried")) }
+        var isRefused: Bool { waiting.count == endpoints.count && waiting.allSatisfy(\.reply.isRefusalOfCaller) }
         eventually(within: FaultContext.recoveryTime) {
-            waiting.removeAll { failure(of: .init("PUT", "/v1/kv\(root)/probe", body: []), at: $0) == nil }
-            return waiting.isEmpty
+            waiting = waiting.map { ($0.member, send(probe, to: $0.member, within: .seconds(5))) }
+                .filter { $0.reply.failure != nil }
+            return waiting.isEmpty || isRefused
         }
-        return waiting.map { endpoints[$0] }
+        if isRefused, let reason = waiting[0].reply.failure { throw Refusal(reason: reason) }
+        return waiting.map {
+            "\(endpoints[$0.member]) accepted no write within \(FaultContext.recoveryTime): \($0.reply.failure ?? "")"
+        }
+    }
+
+    struct Refusal: Error, CustomStringConvertible {
+        let reason: String
+        var description: String { "every member refuses the run's writes: \(reason)" }
     }
 
     /// Deletes `root` in batches, which leave the cluster time for its other clients.
@@ -118,65 +138,30 @@ package struct RemoteCluster: Sendable {
     }
 
     private var read: HTTPClient.Request { .init("GET", "/v1/kv\(root)") }
+    private var probe: HTTPClient.Request { .init("PUT", "/v1/kv\(root)/probe", body: []) }
+}
 
-    private func failure(of request: HTTPClient.Request, at member: Int) -> String? {
-        switch send(request, to: member, within: .seconds(5)) {
+extension Reply {
+    fileprivate var failure: String? {
+        switch self {
         case .answered(let answer) where answer.isSuccess: nil
         case .answered(let answer) where answer.document["code"] == .text("parent_not_found"):
             "the node of --prefix does not exist; create it first"
-        case .answered(let answer) where answer.status == 401: "give a valid token with --token-file"
+        case .answered(let answer) where answer.status == 401:
+            "the token is missing, wrong, expired or revoked; give a valid token with --token-file"
         case .answered(let answer): answer.document["detail"]?.text ?? "status \(answer.status)"
         case .unsent(let reason), .unanswered(let reason): reason
         }
     }
-}
 
-extension Reply {
+    /// Whether the token or a quota is in the way. A full disk, which a fault may have caused, comes with a delay.
+    fileprivate var isRefusalOfCaller: Bool {
+        guard case .answered(let answer) = self else { return false }
+        return [401, 403, 507].contains(answer.status) && answer.document["retry_after_ms"] == nil
+    }
+
     fileprivate var isFailureOfMember: Bool {
         guard case .answered(let answer) = self else { return true }
         return [408, 500, 502, 503, 504].contains(answer.status)
-    }
-}
-
-/// The flags of a run on the user's cluster.
-struct RemoteOptions: Sendable {
-    var endpoints: [EndpointURL]
-    var prefix: String
-    var tokenFile: String?
-    var caFile: String?
-    var fault: String?
-    var heal: String?
-
-    /// - Returns: `nil` without `--endpoints`.
-    init?(_ arguments: ParsedArguments) throws {
-        func firstGiven(_ flags: [any FlagProtocol]) -> String? {
-            flags.first { arguments.source(of: $0) == .commandLine }?.declaration.name
-        }
-        guard let endpoints = arguments[RunDeclaration.endpoints] else {
-            guard let flag = firstGiven(RunDeclaration.remoteFlags) else { return nil }
-            throw RunError("--\(flag) needs --endpoints")
-        }
-        if let flag = firstGiven(RunDeclaration.localFlags) {
-            throw RunError("--\(flag) is for members that the harness starts, and cannot be used with --endpoints")
-        }
-        guard RemoteCluster.workloads.contains(arguments[RunDeclaration.workload]) else {
-            throw RunError("--endpoints works with the workloads \(RemoteCluster.workloads.joined(separator: ", "))")
-        }
-        guard endpoints.count <= 64 else { throw RunError("--endpoints takes at most 64 URLs") }
-        self.endpoints = endpoints
-        prefix = arguments[RunDeclaration.prefix]
-        tokenFile = arguments[RunDeclaration.tokenFile]
-        caFile = arguments[RunDeclaration.caFile]
-        fault = arguments[RunDeclaration.fault]
-        heal = arguments[RunDeclaration.heal]
-        guard fault != nil || heal == nil else { throw RunError("--heal needs --fault") }
-    }
-
-    var arguments: [String] {
-        let flags: KeyValuePairs<String, String?> = [
-            "endpoints": endpoints.map(\.description).joined(separator: ","), "prefix": prefix == "/" ? nil : prefix,
-            "token-file": tokenFile, "ca-file": caFile, "fault": fault, "heal": heal,
-        ]
-        return flags.flatMap { flag, value in value.map { ["--\(flag)", $0] } ?? [] }
     }
 }

@@ -18,8 +18,14 @@ final class RemoteRun: Sendable {
     private let isInterrupted = RunSignal()
     /// The member whose fault is not healed yet. The lock is held while one of the user's commands runs.
     private let faulty = Mutex<Int?>(nil)
-    /// The faults with an effect whose member was known to lead.
-    private let leaderFaultsCount = Atomic(0)
+    private let strikes = Mutex<[Strike]>([])
+
+    /// A healed fault. Its effect is judged at the end, when all requests between the faults are known.
+    private struct Strike {
+        let record: FaultRecord
+        let member: Int
+        let isLeader: Bool
+    }
 
     init(_ options: RunOptions, _ remote: RemoteOptions, cluster: RemoteCluster, directory: String) throws {
         self.options = options
@@ -35,17 +41,20 @@ final class RemoteRun: Sendable {
         var report = RunReport(options: options, directory: directory, target: "concord")
         do {
             try cluster.prepare()
+            report.subjects = try cluster.describe()
             try workload.prepare(client(options.clientsCount))
-            report.subjects = cluster.describe()
             StandardStream.error.write("working     below \(cluster.root)\n")
-            exercise(&report)
+            let isRefused = exercise(&report) is RemoteCluster.Refusal
+            let leaderFaultsCount = judgeStrikes()
             // The thread that handles the interruption ends the process.
             while isInterrupted.isSet { Thread.sleep(forTimeInterval: 1) }
-            if !cleanUp(within: FaultContext.recoveryTime) { report.failures.append(leftover) }
-            report.properties = [
-                .init("the cluster recovers from a fault of its leader", leaderFaultsCount.load(ordering: .relaxed))
-            ]
+            if !cleanUp(within: isRefused ? .seconds(5) : FaultContext.recoveryTime) {
+                report.failures.append(leftover)
+            }
+            report.properties = [.init("the cluster recovers from a fault of its leader", leaderFaultsCount)]
             report.check(recorder, with: workload)
+            report.externalCount = report.history?.operations.count { $0.outcome == .ok && $0.isExternal } ?? 0
+            report.counts.ok -= report.externalCount
         } catch {
             report.failures.append("\(error)")
             _ = cleanUp(within: .zero)
@@ -77,27 +86,32 @@ final class RemoteRun: Sendable {
         StandardStream.error.write("interrupted; the history so far is in \(directory)/history.jsonl\n")
     }
 
-    private func exercise(_ report: inout RunReport) {
+    /// - Returns: what has ended the run early.
+    private func exercise(_ report: inout RunReport) -> (any Error)? {
+        var failure: (any Error)?
         let recovered = RunSignal()
         report.began = recorder.time
         clients.startClients(options.clientsCount, of: workload, until: stepsEnd, recovered: recovered) { [self] in
             client($0)
         }
         do {
-            try injectFaults()
-            let silent = isInterrupted.isSet ? [] : cluster.waitUntilServing()
+            var silent = try injectFaults()
+            if silent.isEmpty, !isInterrupted.isSet { silent = try cluster.waitUntilServing() }
             if silent.isEmpty, !isInterrupted.isSet { recovered.set() }
-            report.problems += silent.map { "\($0) accepted no write within \(FaultContext.recoveryTime) at the end" }
+            report.problems += silent
         } catch {
+            failure = error
             report.failures.append("\(error)")
         }
         stepsEnd.set()
         report.ended = recorder.time
         clients.join()
         report.problems += workload.problems
+        return failure
     }
 
-    private func injectFaults() throws {
+    /// - Returns: the problems of the members that have not recovered from a fault.
+    private func injectFaults() throws -> [String] {
         let end = ContinuousClock.now + options.time
         var random = RunRandom(seed: options.seed)
         stepsEnd.wait(for: options.time / 10)
@@ -106,21 +120,25 @@ final class RemoteRun: Sendable {
             let leader = cluster.leader
             let drawn = random.below(cluster.endpoints.count)
             // The loss of the leader matters most, so it comes first.
-            let member = recorder.faults.isEmpty ? leader ?? drawn : drawn
+            let number = strikes.withLock { $0.count }
+            let member = number == 0 ? leader ?? drawn : drawn
+            cluster.tally.fault = number
             try strike(command, member: member, isLeader: member == leader, for: random.duration(2...5))
             // The next fault must not meet a member that is still down, or together they could cost the quorum.
-            guard !stepsEnd.isSet, cluster.waitUntilServing().isEmpty else { return }
+            let silent = stepsEnd.isSet ? [] : try cluster.waitUntilServing()
+            guard silent.isEmpty else { return silent }
+            cluster.tally.fault = nil
             stepsEnd.wait(for: min(random.duration(2...5), end - .now))
         }
         stepsEnd.wait(for: end - .now)
         eventually(within: options.time * 3) { stepsEnd.isSet || recorder.counts.ok >= options.operationsMin }
+        return []
     }
 
     private func strike(_ command: String, member: Int, isLeader: Bool, for duration: Duration) throws {
-        let before = cluster.failuresCount
         var record = FaultRecord(
             name: Self.faultName, start: recorder.time, end: 0, members: ["m\(member + 1)"],
-            description: "--fault for \(cluster.endpoints[member])\(isLeader ? ", the leader" : "")")
+            description: "--fault for m\(member + 1) (MEMBER_INDEX \(member))\(isLeader ? ", the leader" : "")")
         recorder.record(fault: record.name, .text(record.description), isCounted: true)
         let injection = Result {
             try faulty.withLock { faulty in
@@ -134,9 +152,26 @@ final class RemoteRun: Sendable {
         try heal()
         try injection.get()
         record.end = recorder.time
-        record.effect = evidence("requests that a member failed", cluster.failuresCount - before)
-        if isLeader, record.effect != nil { leaderFaultsCount.add(1, ordering: .relaxed) }
-        recorder.record(healed: record)
+        recorder.record(fault: "\(record.name)-healed", .null, isCounted: false)
+        strikes.withLock { $0.append(Strike(record: record, member: member, isLeader: isLeader)) }
+    }
+
+    /// Records the faults with their effects. Only the member that a fault was meant for can show one.
+    /// - Returns: the number of those that have harmed the leader.
+    private func judgeStrikes() -> Int {
+        var leaderFaultsCount = 0
+        for (number, strike) in strikes.withLock({ $0 }).enumerated() {
+            var record = strike.record
+            let harmed = cluster.endpoints.indices.filter { cluster.tally.harm(to: $0, by: number) != nil }
+            if let count = cluster.tally.harm(to: strike.member, by: number) {
+                record.effect = "m\(strike.member + 1) failed \(count.failures) of \(count.requests) requests"
+                if strike.isLeader { leaderFaultsCount += 1 }
+            } else if !harmed.isEmpty {
+                record.description += ", but it harmed " + harmed.map { "m\($0 + 1)" }.joined(separator: " and ")
+            }
+            recorder.add(record)
+        }
+        return leaderFaultsCount
     }
 
     private func heal() throws {

@@ -49,7 +49,7 @@ enum RunDeclaration {
     static let prefix = Flag(
         "prefix", nodePath, default: "/", help: "With --endpoints: the existing node in which the run creates its own.")
     static let tokenFile = OptionalFlag(
-        "token-file", .path(),
+        "token-file", environment: "CONCORD_TOKEN_FILE", .path(),
         help:
             "With --endpoints: a token with kv:write below --prefix; lock also needs kv:admin, locks:write and leases:write."
     )

@@ -12,6 +12,8 @@ struct RunReport {
     var began: Int64 = 0
     var ended: Int64 = 0
     var counts = HistoryRecorder.Counts()
+    /// In a run on the user's cluster, the successful operations that `counts` omits because they never went there.
+    var externalCount = 0
     var faults: [FaultRecord] = []
     var skipped: [String] = []
     /// The cluster and its members, if the harness has not started them itself.
@@ -37,10 +39,8 @@ struct RunReport {
 
     /// What a run on the user's cluster has tested, and which of its operations say nothing about that cluster.
     var scope: [String] {
-        guard options.remote != nil else { return [] }
-        let external = history?.operations.count { $0.outcome == .ok && $0.isExternal } ?? 0
-        guard external > 0 else { return subjects }
-        return subjects + ["\(external) of the ok operations went to a resource in the harness, and not to the cluster"]
+        guard externalCount > 0 else { return subjects }
+        return subjects + ["\(externalCount) more operations went to a resource in the harness, and are not counted"]
     }
 
     var text: String {
@@ -61,6 +61,9 @@ struct RunReport {
             let effects = faults.filter { $0.name == name }.compactMap(\.effect)
             let example = effects.last.map { " (last: \($0.printable))" } ?? ""
             text += "faults      \(count) × \(name), \(effects.count) with a visible effect\(example)\n"
+        }
+        for fault in faults where options.remote != nil {
+            text += "fault       \(fault.description): \(fault.effect ?? "no visible effect on that member")\n"
         }
         for problem in problems { text += "problem     \(problem.printable)\n" }
         for failure in failures { text += "run         \(failure.printable)\n" }

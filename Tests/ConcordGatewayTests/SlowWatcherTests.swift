@@ -60,6 +60,28 @@ import Testing
         withExtendedLifetime(stalled) {}
     }
 
+    @Test(.optimized) func `a newcomer does not wait for the revisions of another user`() throws {
+        writeLarge("old")
+        let stalled = (1...100).map { watchLarge(id: $0, #","from":1"#) }
+        let reader = member.dialHTTP(from: "10.0.0.9")
+        reader.send(#"POST /v1/watch {"watches":[{"id":"100","path":"/large","scope":"subtree","from":1}]}"#)
+        #expect(try marks(in: read(reader, for: 100)) == ["old-0", "old-1", "old-2", "old-3"])
+        withExtendedLifetime(stalled) {}
+    }
+
+    @Test(.optimized) func `only a few compacted revisions wait for the worker`() throws {
+        member.apply(.changeSettings([SettingValue(.historyRevisionsMax, 10)]))
+        member.holdsJobs = true
+        let streams = (0..<6).map { number in
+            defer { writeLarge("old\(number)") }
+            return watchLarge(id: number)
+        }
+        for _ in 0..<20 { member.put("/other", "small") }
+        member.holdsJobs = false
+        let isServed = try streams.map { try !marks(in: read($0, for: 300)).isEmpty }
+        #expect(isServed == [true, false, false, false, true, true])
+    }
+
     @Test(.optimized) func `a stream that has made room for another goes on where it stalled`() throws {
         let streams = (0..<4).map { watchLarge(id: $0) }
         for stream in streams { _ = try read(stream, for: 20) }

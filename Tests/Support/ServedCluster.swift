@@ -127,10 +127,11 @@ class ServedCluster {
     /// Opens an HTTP connection whose client reads all that arrives.
     /// - Parameter frontEnd: by default the member's first.
     func dialHTTP(
-        as token: String? = nil, at member: Int? = nil, isAdmin: Bool = false, to frontEnd: (any FrontEnd)? = nil
+        as token: String? = nil, at member: Int? = nil, isAdmin: Bool = false, to frontEnd: (any FrontEnd)? = nil,
+        from address: String = "10.0.0.1"
     ) -> ScriptedHTTPClient {
         let port = members[member ?? follower].port
-        let channel = port.connect(to: frontEnd, from: Channel.Origin(address: "10.0.0.1", isAdmin: isAdmin))
+        let channel = port.connect(to: frontEnd, from: Channel.Origin(address: address, isAdmin: isAdmin))
         let exchange = ScriptedHTTPClient(on: channel, of: port, token: token)
         readers[ObjectIdentifier(channel)] = exchange
         return exchange

@@ -84,6 +84,8 @@ final class PoolUser {
     let slot: Int
     var isAdministrator: Bool
     var channelsCount = 0
+    /// The latest batch of events that was ordered as `WatchUrgency.firstOfUser`.
+    weak var firstBatch: WatchBatch?
 
     init(_ name: Name, slot: Int) {
         self.name = name

@@ -9,6 +9,9 @@ final class WatchBatch {
     var through: Revision?
     /// `nil` until the worker has encoded them.
     var parts: [[UInt8]]?
+    /// Whether the revisions were compacted before the worker got to them.
+    var isLost = false
+    var urgency = WatchUrgency.captured
     private var budget: BatchBudget?
 
     init(after: Revision, through: Revision?, parts: [[UInt8]]? = nil) {
@@ -27,6 +30,9 @@ final class WatchBatch {
         self.budget = budget
         budget.usedBytes += bytesCount
     }
+
+    /// Whether a stream loses nothing by waiting for this batch instead of ordering its own.
+    func serves(_ wanted: WatchUrgency) -> Bool { parts != nil || urgency <= wanted }
 
     func isCharged(to budget: BatchBudget) -> Bool { self.budget === budget }
     func bytes(in budget: BatchBudget) -> Int { isCharged(to: budget) ? bytesCount : 0 }
@@ -87,11 +93,9 @@ final class WatchGroup<Encoder: WatchEncoder>: Hashable {
     /// - Returns: `nil` if the revision has been compacted.
     func batch(
         after revision: Revision, _ state: StateMachine, isWhole: Bool, _ jobs: WatchJobs<Encoder>,
-        isUrgent: Bool = false
-    )
-        -> WatchBatch?
-    {
-        if let cached = cachedBatch(after: revision, state, isWhole: isWhole) { return cached }
+        urgency: WatchUrgency = .captured
+    ) -> WatchBatch? {
+        if let cached = cachedBatch(after: revision, state, isWhole: isWhole), cached.serves(urgency) { return cached }
         guard case .events(let withValues) = content else {
             latest = jobs.encodeState(for: self)
             return latest
@@ -99,7 +103,7 @@ final class WatchGroup<Encoder: WatchEncoder>: Hashable {
         guard revision < state.revision else { return WatchBatch(after: revision, through: revision, parts: []) }
         guard revision.next >= state.historyFloor else { return nil }
         if let large = state.largeRevision(after: revision) {
-            latest = jobs.encodeEvents(for: self, after: revision, through: large, state, isUrgent: isUrgent)
+            latest = jobs.encodeEvents(for: self, after: revision, through: large, state, urgency)
             return latest
         }
         let (events, through) = state.events(
@@ -109,7 +113,7 @@ final class WatchGroup<Encoder: WatchEncoder>: Hashable {
             $0 + OverloadLimits.itemBytes + $1.key.bytes.count + (withValues ? $1.value?.count ?? 0 : 0)
         }
         if bytes > OverloadLimits.inlineBytesMax {
-            latest = jobs.encodeEvents(for: self, after: revision, through: through, state, isUrgent: isUrgent)
+            latest = jobs.encodeEvents(for: self, after: revision, through: through, state, urgency)
         } else {
             latest = WatchBatch(after: revision, through: through, parts: encoder.encode(events))
             cachedBytes = bytes
@@ -118,12 +122,13 @@ final class WatchGroup<Encoder: WatchEncoder>: Hashable {
     }
 
     /// Returns a batch with the same parts as an earlier one, or `nil` if its revisions have been compacted.
-    func batch(after revision: Revision, through: Revision, _ state: StateMachine, _ jobs: WatchJobs<Encoder>)
-        -> WatchBatch?
-    {
-        if let latest, latest.after == revision, latest.through == through { return latest }
+    func batch(
+        after revision: Revision, through: Revision, _ state: StateMachine, _ jobs: WatchJobs<Encoder>,
+        urgency: WatchUrgency
+    ) -> WatchBatch? {
+        if let latest, latest.after == revision, latest.through == through, latest.serves(urgency) { return latest }
         if revision.next < state.historyFloor { return nil }
-        latest = jobs.encodeEvents(for: self, after: revision, through: through, state)
+        latest = jobs.encodeEvents(for: self, after: revision, through: through, state, urgency)
         return latest
     }
 
@@ -134,7 +139,7 @@ final class WatchGroup<Encoder: WatchEncoder>: Hashable {
         }
         latest =
             cachedBatch(after: revision, state, isWhole: true)
-            ?? jobs.encodeEvents(for: self, after: revision, through: state.revision, state)
+            ?? jobs.encodeEvents(for: self, after: revision, through: state.revision, state, .captured)
         return latest
     }
 

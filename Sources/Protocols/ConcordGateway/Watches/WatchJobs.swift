@@ -1,3 +1,4 @@
+import ConcordBytes
 import ConcordModel
 import ConcordState
 
@@ -7,30 +8,7 @@ import ConcordState
 /// One job of each kind runs at a time. It serves thousands of groups that wait for the same thing, so a list is parsed once
 /// for all filters, and a revision is scanned once for all subjects.
 final class WatchJobs<Encoder: WatchEncoder> {
-    private typealias Order = (group: WatchGroup<Encoder>, batch: WatchBatch)
-
-    /// The groups that wait for the same revisions. The copy of the state keeps these from being compacted.
-    private final class Round {
-        let state: StateMachine
-        let after: Revision
-        let through: Revision
-        /// Whether its streams have kept up so far. Such rounds come first.
-        let isUrgent: Bool
-        /// In parts of `WatchLimits.groupsPerTurnMax`, each for one job.
-        var orders: [[Order]] = []
-
-        init(_ state: StateMachine, after: Revision, through: Revision, isUrgent: Bool) {
-            self.isUrgent = isUrgent
-            self.state = state
-            self.after = after
-            self.through = through
-        }
-
-        func add(_ order: Order) {
-            if orders.last?.count ?? .max >= WatchLimits.groupsPerTurnMax { orders.append([]) }
-            orders[orders.count - 1].append(order)
-        }
-    }
+    private typealias Order = WatchRound<Encoder>.Order
 
     /// The groups whose batches were completed since the hub last looked.
     var completed: [WatchGroup<Encoder>] = []
@@ -38,7 +16,8 @@ final class WatchJobs<Encoder: WatchEncoder> {
     /// Locks and services have a budget of their own, so that they never wait for large revisions.
     private let budgets = (states: BatchBudget(), events: BatchBudget())
     private var stateOrders: [Order] = []
-    private var rounds: [Round] = []
+    private var rounds: [WatchRound<Encoder>] = []
+    private var checkedFloor = Revision.zero
     private var isEncodingStates = false
     private var isEncodingEvents = false
 
@@ -68,20 +47,26 @@ final class WatchJobs<Encoder: WatchEncoder> {
 
     func encodeEvents(
         for group: WatchGroup<Encoder>, after: Revision, through: Revision, _ state: StateMachine,
-        isUrgent: Bool = false
-    )
-        -> WatchBatch
-    {
-        let batch = WatchBatch(after: after, through: through)
-        let known = rounds.lastIndex { $0.after == after && $0.through == through && $0.isUrgent == isUrgent }
-        if known == nil { rounds.append(Round(state, after: after, through: through, isUrgent: isUrgent)) }
-        rounds[known ?? rounds.count - 1].add((group, batch))
-        return batch
+        _ urgency: WatchUrgency
+    ) -> WatchBatch {
+        let known = rounds.lastIndex { $0.after == after && $0.through == through && $0.urgency == urgency }
+        if known == nil { rounds.append(WatchRound(state, after: after, through: through, urgency)) }
+        return rounds[known ?? rounds.count - 1].batch(for: group)
     }
 
     func start(_ state: StateMachine) {
         if mayEncodeStates { startStates(state) }
+        if rounds.count > WatchLimits.compactedRoundsMax { giveUpOldRounds(below: state.historyFloor) }
         if mayEncodeEvents { startEvents() }
+    }
+
+    /// Each round holds on to a whole history, so only a few that can wait long may outlive their revisions.
+    private func giveUpOldRounds(below floor: Revision) {
+        guard exchange(&checkedFloor, with: floor) != floor else { return }
+        let compacted = rounds.filter { $0.urgency == .ordinary && $0.state != nil && $0.after.next < floor }
+        for round in compacted.dropLast(WatchLimits.compactedRoundsMax) {
+            if let copy = round.state.take() { gateway.discard(copy) }
+        }
     }
 
     private func startStates(_ state: StateMachine) {
@@ -110,21 +95,24 @@ final class WatchJobs<Encoder: WatchEncoder> {
     }
 
     private func startEvents() {
-        let place = rounds.firstIndex { $0.isUrgent } ?? 0
+        guard let place = rounds.indices.min(by: { rounds[$0].urgency < rounds[$1].urgency }) else { return }
         let round = rounds[place]
         let (state, after, through) = (round.state, round.after, round.through)
         let orders = round.orders.removeFirst()
         let encoders = orders.map { $0.group.encoder }
         isEncodingEvents = true
-        let bytesMax = gateway.limits.batchStepBytes
+        let (bytesMax, isLost) = (gateway.limits.batchStepBytes, state == nil)
         gateway.offload {
+            guard let state else { return encoders.map { _ in [] } }
             let events = state.events(of: Set(encoders.map { $0.subject }), after: after, through: through)
             return WatchJobs.encode(encoders, bytesMax: bytesMax) { $0.encode(events[$0.subject] ?? []) }
-        } then: { [self] results in
+        } then: { [self] (results: [[[UInt8]]]) in
             isEncodingEvents = false
+            for order in orders.prefix(results.count) { order.batch.isLost = isLost }
             let rest = complete(orders, with: results, charging: budgets.events)
+            for order in orders.prefix(results.count) { rounds[place].awaited[order.group.number] = nil }
             if !rest.isEmpty { rounds[place].orders.insert(rest, at: 0) }
-            if rounds[place].orders.isEmpty { gateway.discard(rounds.remove(at: place).state) }
+            if rounds[place].orders.isEmpty, let copy = rounds.remove(at: place).state { gateway.discard(copy) }
         }
     }
 

@@ -125,18 +125,23 @@ final class WatchStream<Encoder: WatchEncoder> {
             let nodes = listing.rest.next(nodesMax: WatchLimits.eventsPerStep, bytesMax: watcher.channel.streamBytes)
             if nodes == nil { endListing(gateway) }
             return .bytes(group.encoder.encode(nodes.map(WatchNotice.initial) ?? .synced(revision)))
-        case .batch(let batch): return .bytes(next(of: batch, state))
+        case .batch(let batch): return send(batch, state)
         case .released(let through):
-            guard let batch = group.batch(after: revision, through: through, state, jobs) else {
-                return .end(.compacted)
-            }
-            return .bytes(next(of: batch, state))
-        case nil:
-            guard let batch = group.batch(after: revision, state, isWhole: false, jobs, isUrgent: hasKeptUp) else {
-                return .end(.compacted)
-            }
-            return .bytes(next(of: batch, state))
+            return send(group.batch(after: revision, through: through, state, jobs, urgency: urgency), state)
+        case nil: return send(group.batch(after: revision, state, isWhole: false, jobs, urgency: urgency), state)
         }
+    }
+
+    private var urgency: WatchUrgency {
+        if hasKeptUp { return .keptUp }
+        let earlier = watcher.channel.share.user?.firstBatch
+        return earlier == nil || earlier?.parts != nil ? .firstOfUser : .ordinary
+    }
+
+    private func send(_ batch: WatchBatch?, _ state: StateMachine) -> Step {
+        guard let batch, !batch.isLost else { return .end(.compacted) }
+        if batch.parts == nil, batch.urgency == .firstOfUser { watcher.channel.share.user?.firstBatch = batch }
+        return .bytes(next(of: batch, state))
     }
 
     private func next(of batch: WatchBatch, _ state: StateMachine) -> [UInt8] {

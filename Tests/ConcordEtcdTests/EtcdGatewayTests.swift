@@ -106,4 +106,16 @@ import Testing
         #expect(etcd.documents(on: attempts[1]).joined().contains("YS8y"))
         #expect(etcd.call("kv/range", #"{"key":"YS8y"}"#).contains(#""count":"1""#))
     }
+
+    @Test func `a response counts with its JSON while the worker writes that`() {
+        etcd.call("kv/put", #"{"key":"YQ==","value":"\#(String(repeating: "AAAA", count: 40_000))"}"#)
+        etcd.holdsJobs = true
+        let client = etcd.begin("kv/range", #"{"key":"YQ=="}"#)
+        #expect(etcd.gateway.buffered.responses >= 120_000 + 160_000)
+        etcd.holdsJobs = false
+        etcd.pass(15)
+        #expect(etcd.documents(on: client).count == 1)
+        etcd.pass(15)
+        #expect(etcd.gateway.buffered.responses == 0)
+    }
 }

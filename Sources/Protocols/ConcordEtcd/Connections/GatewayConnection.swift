@@ -145,11 +145,13 @@ final class GatewayConnection: EtcdConnection {
             return write(GatewayJSON.document(response, of: type, isStream: isStream), isStream: isStream)
         }
         isEncoding = true
-        ledger.responseBytes += response.heldBytes
+        // The document counts from now on, or more reads would be admitted than their documents have room for.
+        let heldBytes = response.heldBytes + GatewayJSON.expectedBytes(of: response)
+        ledger.responseBytes += heldBytes
         frontEnd.reads.append(call, { _ in { GatewayJSON.document(response, of: type, isStream: isStream) } }) {
             [self] document in
             isEncoding = false
-            ledger.responseBytes -= response.heldBytes
+            ledger.responseBytes -= heldBytes
             if response.itemsCount > CallLimits.inlineItemsMax { gateway.discard(response) }
             write(document, isStream: isStream)
             frontEnd.schedule(self)

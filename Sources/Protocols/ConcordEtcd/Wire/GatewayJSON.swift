@@ -91,13 +91,16 @@ enum GatewayJSON {
 
     /// - Parameter isStream: a message of a stream is wrapped, and ends its line.
     static func document(_ response: Response, of type: MessageType, isStream: Bool) -> [UInt8] {
-        var writer = ByteWriter(capacity: response.size * 3 / 2 + 128)
+        var writer = ByteWriter(capacity: expectedBytes(of: response))
         if isStream { writer.writeRaw(#"{"result":"#) }
         var reader = ResponseScanner(response)
         writeObject(&reader, count: response.size, type, into: &writer)
         if isStream { writer.writeRaw("}\n") }
         return writer.bytes
     }
+
+    /// Base64 adds a third, and each key comes with the names of its fields.
+    static func expectedBytes(of response: Response) -> Int { response.size * 3 / 2 + 64 * response.itemsCount + 128 }
 
     static func document(_ status: GRPCStatus, isStream: Bool) -> [UInt8] {
         var quoted = ByteWriter()

@@ -103,6 +103,27 @@ import Testing
         #expect(streams.contains { $0.channel.stage == .closed })
     }
 
+    @Test(.optimized) func `paused streams that hold a compacted revision are disconnected for one that reads`() throws
+    {
+        member.apply(.changeSettings([SettingValue(.historyRevisionsMax, 3)]))
+        let paused = (0..<2).map { watchLarge(id: $0) }
+        member.holdsJobs = true
+        writeLarge("a")
+        for _ in 0..<8 { member.put("/other", "small") }
+        // The user's other requests take all its memory for responses.
+        let busy = member.dialHTTP()
+        busy.channel.held.responses = 30 << 20
+        member.gateway.account(busy.channel)
+        for stream in paused { _ = try member.response(on: stream) }
+        member.holdsJobs = false
+        member.pass(100)
+        let reader = member.dialHTTP(from: "10.0.0.9")
+        reader.send("GET /v1/watch?path=/large&scope=subtree")
+        member.settle()
+        writeLarge("b")
+        #expect(try marks(in: read(reader, for: 1500)) == ["b-0", "b-1", "b-2", "b-3"])
+    }
+
     @Test(.optimized) func `stalled listings of the same user do not hold up a watcher that is up to date`() throws {
         writeLarge("a")
         let reader = member.watch("/small")

@@ -48,10 +48,15 @@ extension WatchHub {
         return mustPause(watcher) || !watcher.hasRoom && since + WatchLimits.stallMilliseconds <= gateway.now
     }
 
+    private func isSlow(_ watcher: Watcher<Encoder>) -> Bool {
+        gateway.isSlowReader(watcher.channel)
+            || (watcher.pausedSince ?? gateway.now) + OverloadLimits.slowReaderMilliseconds <= gateway.now
+    }
+
     /// Disconnects the slow clients that hold the most of `budget` in batches that cannot be released.
     private func dropSlowHolders(of budget: BatchBudget, _ state: StateMachine) {
         guard jobs.blockingBudget === budget else { return }
-        let holders = watchers.elements.filter { gateway.isSlowReader($0.channel) }.map { watcher in
+        let holders = watchers.elements.filter(isSlow).map { watcher in
             let batches = watcher.streams.lazy.filter { !$0.canRelease(state) }.compactMap(\.batch)
             return (channel: watcher.channel, bytes: batches.reduce(0) { $0 + $1.bytes(in: budget) })
         }

@@ -198,9 +198,11 @@ package final class WatchHub<Encoder: WatchEncoder> {
         for _ in 0..<ready.count where !isOver {
             guard let watcher = ready.popFirst() else { break }
             guard watcher.channel.stage == .closed || !mustPause(watcher) else {
+                watcher.pausedSince = watcher.pausedSince ?? gateway.now
                 paused.watchers.append(watcher)
                 continue
             }
+            watcher.pausedSince = nil
             watcher.isReady = false
             endForbiddenWatches(of: watcher, state)
             // All watches of a channel share one send.

@@ -181,6 +181,8 @@ final class Watcher<Encoder: WatchEncoder> {
     var isInDoubt = false
     /// Whether the client has ever waited for the next change with nothing left to read.
     var hasCaughtUp = false
+    /// Since when it has been waiting for memory for responses.
+    var pausedSince: UInt64?
 
     init(_ channel: Channel, _ principal: Principal) {
         self.channel = channel

@@ -79,12 +79,15 @@ package struct RemoteCluster: Sendable {
             return ["it is unknown whether --endpoints names every member, and each only once"]
         }
         return members.filter { !ids.contains($0["id"]?.text) }.map {
-            "the member \($0["name"]?.text ?? "without a name") is not among --endpoints, and got no request and no fault"
+            "the member \($0["name"]?.text ?? "without a name") is not among --endpoints, so no request or fault was meant for it"
         }
     }
 
     /// The position of the member that says it leads; `nil` if none does, or the token may not ask.
     var leader: Int? { endpoints.indices.first { document("/v1/status", at: $0)?["role"] == .text("leader") } }
+
+    /// The highest term that a member reports; `nil` if the token may not ask.
+    var term: Int64? { endpoints.indices.compactMap { document("/v1/status", at: $0)?["term"]?.int }.max() }
 
     private func document(_ target: String, at member: Int) -> HistoryValue? {
         guard case .done(let answer) = send(.init("GET", target), to: member, within: .seconds(5)).effect else {

@@ -24,7 +24,8 @@ final class RemoteRun: Sendable {
     private struct Strike {
         let record: FaultRecord
         let member: Int
-        let isLeader: Bool
+        /// Whether the member led before the fault, and an election has followed.
+        var hasDeposedLeader = false
     }
 
     init(_ options: RunOptions, _ remote: RemoteOptions, cluster: RemoteCluster, directory: String) throws {
@@ -53,6 +54,9 @@ final class RemoteRun: Sendable {
             }
             report.properties = [.init("the cluster recovers from a fault of its leader", leaderFaultsCount)]
             report.check(recorder, with: workload)
+            if remote.fault != nil, options.clientsCount < 5, report.faults.allSatisfy({ $0.effect == nil }) {
+                report.failures.append("few clients send few requests during a fault; try more with --clients")
+            }
             report.externalCount = report.history?.operations.count { $0.outcome == .ok && $0.isExternal } ?? 0
             report.counts.ok -= report.externalCount
         } catch {
@@ -117,7 +121,7 @@ final class RemoteRun: Sendable {
         stepsEnd.wait(for: options.time / 10)
         if remote.fault != nil { try recorder.waitForStake { .now >= end || stepsEnd.isSet } }
         while let command = remote.fault, .now < end, !stepsEnd.isSet {
-            let leader = cluster.leader
+            let (leader, term) = (cluster.leader, cluster.term)
             let drawn = random.below(cluster.endpoints.count)
             // The loss of the leader matters most, so it comes first.
             let number = strikes.withLock { $0.count }
@@ -127,6 +131,9 @@ final class RemoteRun: Sendable {
             // The next fault must not meet a member that is still down, or together they could cost the quorum.
             let silent = stepsEnd.isSet ? [] : try cluster.waitUntilServing()
             guard silent.isEmpty else { return silent }
+            if member == leader, let term, cluster.term ?? term > term {
+                strikes.withLock { $0[number].hasDeposedLeader = true }
+            }
             cluster.tally.fault = nil
             stepsEnd.wait(for: min(random.duration(2...5), end - .now))
         }
@@ -153,11 +160,11 @@ final class RemoteRun: Sendable {
         try injection.get()
         record.end = recorder.time
         recorder.record(fault: "\(record.name)-healed", .null, isCounted: false)
-        strikes.withLock { $0.append(Strike(record: record, member: member, isLeader: isLeader)) }
+        strikes.withLock { $0.append(Strike(record: record, member: member)) }
     }
 
     /// Records the faults with their effects. Only the member that a fault was meant for can show one.
-    /// - Returns: the number of those that have harmed the leader.
+    /// - Returns: the number of those that have deposed the leader.
     private func judgeStrikes() -> Int {
         var leaderFaultsCount = 0
         for (number, strike) in strikes.withLock({ $0 }).enumerated() {
@@ -165,7 +172,7 @@ final class RemoteRun: Sendable {
             let harmed = cluster.endpoints.indices.filter { cluster.tally.harm(to: $0, by: number) != nil }
             if let count = cluster.tally.harm(to: strike.member, by: number) {
                 record.effect = "m\(strike.member + 1) failed \(count.failures) of \(count.requests) requests"
-                if strike.isLeader { leaderFaultsCount += 1 }
+                if strike.hasDeposedLeader { leaderFaultsCount += 1 }
             } else if !harmed.isEmpty {
                 record.description += ", but it harmed " + harmed.map { "m\($0 + 1)" }.joined(separator: " and ")
             }

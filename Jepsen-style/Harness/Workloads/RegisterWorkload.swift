@@ -19,7 +19,9 @@ package final class RegisterWorkload: Workload {
 
     package var problems: [String] { finalReads.problems }
 
-    package func prepare(_ client: WorkloadClient) throws {}
+    package func prepare(_ client: WorkloadClient) throws {
+        if !client.root.isEmpty { try client.makeDirectory(client.root + Self.root) }
+    }
 
     package func actor(_ index: Int) -> any WorkloadActor { RegisterActor(self) }
 
@@ -115,7 +117,7 @@ private final class RegisterActor: WorkloadActor {
     private func write(_ key: String, _ client: WorkloadClient) {
         let value = workload.nextValue()
         client.perform("write", key: key, .int(value)) {
-            switch client.put(target(key, client) + "?parents", "\(value)") {
+            switch client.put(writeTarget(key, client), "\(value)") {
             case .done(let answer): .ok(.int(value), revision: answer.revision)
             // An unconditional write should never be refused, so treat the outcome as unknown.
             case .refused(let code, _): .info("refused: \(code)")
@@ -129,7 +131,7 @@ private final class RegisterActor: WorkloadActor {
         let value = workload.nextValue()
         client.perform("cas", key: key, .list([known.value, .int(value)])) {
             let condition = known.etag.map { (name: "If-Match", value: $0) } ?? (name: "If-None-Match", value: "*")
-            switch client.put(target(key, client) + "?parents", "\(value)", headers: [condition]) {
+            switch client.put(writeTarget(key, client), "\(value)", headers: [condition]) {
             case .done(let answer): return .ok(.bool(true), revision: answer.revision)
             case .refused("revision_mismatch", let answer), .refused("already_exists", let answer):
                 return .ok(.bool(false), revision: answer.revision)
@@ -138,6 +140,11 @@ private final class RegisterActor: WorkloadActor {
             case .unknown(let reason): return .info(reason)
             }
         }
+    }
+
+    /// On the user's cluster, a delayed write must not bring back the node that the run has deleted at its end.
+    private func writeTarget(_ key: String, _ client: WorkloadClient) -> String {
+        target(key, client) + (client.root.isEmpty ? "?parents" : "")
     }
 
     private func target(_ key: String, _ client: WorkloadClient) -> String {

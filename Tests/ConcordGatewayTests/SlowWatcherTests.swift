@@ -1,3 +1,4 @@
+import ConcordBytes
 import ConcordGateway
 import ConcordModel
 import ConcordScenarios
@@ -122,6 +123,14 @@ import Testing
         member.settle()
         writeLarge("b")
         #expect(try marks(in: read(reader, for: 1500)) == ["b-0", "b-1", "b-2", "b-3"])
+    }
+
+    @Test(.optimized) func `a stream that has almost drained keeps no large buffer`() throws {
+        let stream = watchLarge(id: 0)
+        member.put("/large", String(repeating: "~", count: 900_000))
+        stream.channel.output.consume(stream.channel.output.count - 1000)
+        member.gateway.didSend(on: stream.channel)
+        #expect(stream.channel.output.count == 1000 && stream.channel.output.storage.capacity < 10_000)
     }
 
     @Test(.optimized) func `stalled listings of the same user do not hold up a watcher that is up to date`() throws {

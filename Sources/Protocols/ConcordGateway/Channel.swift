@@ -153,6 +153,15 @@ package final class Channel {
         if input.isEmpty { input = ByteQueue() }
     }
 
+    /// Moves the rest of a large output into a buffer of its size, since the budget counts only unsent bytes.
+    func shrinkOutput() {
+        let capacity = output.storage.capacity
+        guard capacity > 2 * streamBytes, output.count < capacity / 3, backlog.isEmpty else { return }
+        let rest = output.take(output.count)
+        output = ByteQueue()
+        output.append(rest)
+    }
+
     func discardBuffers() {
         input = ByteQueue()
         output = ByteQueue()

@@ -54,7 +54,7 @@ package enum WatchLimits {
     static let holderScanMilliseconds: ClosedRange<UInt64> = 5...250
     /// How long a client may leave its output unread before its batch is released for another.
     static let stallMilliseconds: UInt64 = 20
-    /// How many ordinary rounds may wait for the worker after their revisions have been compacted.
+    /// How many of the less urgent rounds may wait for the worker after their revisions have been compacted.
     static let compactedRoundsMax = 2
     /// How often one batch is encoded again for a stream. The largest transaction has fewer parts.
     static let releasesMax: UInt8 = 8

@@ -149,6 +149,7 @@ package final class WatchHub<Encoder: WatchEncoder> {
     package func didSend(on channel: Channel) {
         // A watch may be idle for hours.
         channel.releaseBuffers()
+        channel.shrinkOutput()
         if let watcher = watchers[channel.slot] { markReady(watcher) }
     }
 

@@ -63,7 +63,7 @@ final class WatchJobs<Encoder: WatchEncoder> {
     /// Each round holds on to a whole history, so only a few that can wait long may outlive their revisions.
     private func giveUpOldRounds(below floor: Revision) {
         guard exchange(&checkedFloor, with: floor) != floor else { return }
-        let compacted = rounds.filter { $0.urgency == .ordinary && $0.state != nil && $0.after.next < floor }
+        let compacted = rounds.filter { $0.urgency > .keptUp && $0.state != nil && $0.after.next < floor }
         for round in compacted.dropLast(WatchLimits.compactedRoundsMax) {
             if let copy = round.state.take() { gateway.discard(copy) }
         }

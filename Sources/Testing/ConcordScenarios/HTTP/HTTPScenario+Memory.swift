@@ -181,9 +181,11 @@ extension HTTPScenario {
         gateway.limits.responseBytesMax -= 1
         try ask(large.get, .refused("response_bytes"))
         try ask(small.get, small.found)
+        // A watcher that is up to date pauses only once the budget is exceeded by a quarter.
+        try expectLines([try store(1).line()], on: watcher)
+        gateway.limits.responseBytesMax = size * 3 / 2
         let written = try store(1)
         // Reading a little does not count as catching up.
-        gateway.limits.responseBytesMax -= 1
         try read(early, upTo: 1)
         early.input = ByteQueue()
         try expectLines([], on: watcher)

@@ -49,9 +49,9 @@ final class WatchJobs<Encoder: WatchEncoder> {
         for group: WatchGroup<Encoder>, after: Revision, through: Revision, _ state: StateMachine,
         _ urgency: WatchUrgency
     ) -> WatchBatch {
-        let known = rounds.lastIndex { $0.after == after && $0.through == through && $0.urgency == urgency }
-        if known == nil { rounds.append(WatchRound(state, after: after, through: through, urgency)) }
-        return rounds[known ?? rounds.count - 1].batch(for: group)
+        let known = rounds.lastIndex { $0.after == after && $0.through == through }
+        if known == nil { rounds.append(WatchRound(state, after: after, through: through)) }
+        return rounds[known ?? rounds.count - 1].batch(for: group, urgency)
     }
 
     func start(_ state: StateMachine) {
@@ -63,7 +63,7 @@ final class WatchJobs<Encoder: WatchEncoder> {
     /// Each round holds on to a whole history, so only a few that can wait long may outlive their revisions.
     private func giveUpOldRounds(below floor: Revision) {
         guard exchange(&checkedFloor, with: floor) != floor else { return }
-        let compacted = rounds.filter { $0.urgency > .keptUp && $0.state != nil && $0.after.next < floor }
+        let compacted = rounds.filter { $0.urgency ?? .captured > .keptUp && $0.state != nil && $0.after.next < floor }
         for round in compacted.dropLast(WatchLimits.compactedRoundsMax) {
             if let copy = round.state.take() { gateway.discard(copy) }
         }
@@ -95,10 +95,11 @@ final class WatchJobs<Encoder: WatchEncoder> {
     }
 
     private func startEvents() {
-        guard let place = rounds.indices.min(by: { rounds[$0].urgency < rounds[$1].urgency }) else { return }
+        let urgencies = rounds.map { $0.urgency ?? .ordinary }
+        guard let place = urgencies.min().flatMap(urgencies.firstIndex) else { return }
         let round = rounds[place]
         let (state, after, through) = (round.state, round.after, round.through)
-        let orders = round.orders.removeFirst()
+        let orders = round.takeOrders()
         let encoders = orders.map { $0.group.encoder }
         isEncodingEvents = true
         let (bytesMax, isLost) = (gateway.limits.batchStepBytes, state == nil)
@@ -110,9 +111,8 @@ final class WatchJobs<Encoder: WatchEncoder> {
             isEncodingEvents = false
             for order in orders.prefix(results.count) { order.batch.isLost = isLost }
             let rest = complete(orders, with: results, charging: budgets.events)
-            for order in orders.prefix(results.count) { rounds[place].awaited[order.group.number] = nil }
-            if !rest.isEmpty { rounds[place].orders.insert(rest, at: 0) }
-            if rounds[place].orders.isEmpty, let copy = rounds.remove(at: place).state { gateway.discard(copy) }
+            rounds[place].finish(orders.prefix(results.count), leaving: rest)
+            if rounds[place].urgency == nil, let copy = rounds.remove(at: place).state { gateway.discard(copy) }
         }
     }
 

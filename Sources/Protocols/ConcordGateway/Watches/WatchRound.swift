@@ -2,7 +2,7 @@ import ConcordModel
 import ConcordState
 
 /// The order in which the worker encodes events.
-enum WatchUrgency: Comparable {
+enum WatchUrgency: Comparable, CaseIterable {
     /// The next entry may compact them.
     case captured
     /// The client has kept up with large revisions so far.
@@ -18,28 +18,50 @@ final class WatchRound<Encoder: WatchEncoder> {
 
     let after: Revision
     let through: Revision
-    let urgency: WatchUrgency
     /// Keeps the revisions from being compacted. It is `nil` once the round has been given up.
     var state: StateMachine?
-    /// In parts of `WatchLimits.groupsPerTurnMax`, each for one job.
-    var orders: [[Order]] = []
+    /// The orders of each urgency that has any, in parts of at most `WatchLimits.groupsPerTurnMax`.
+    private var orders: [WatchUrgency: [[Order]]] = [:]
     /// The batches that are not encoded yet, by the number of their group.
-    var awaited: [Int: WatchBatch] = [:]
+    private var awaited: [Int: WatchBatch] = [:]
 
-    init(_ state: StateMachine, after: Revision, through: Revision, _ urgency: WatchUrgency) {
+    init(_ state: StateMachine, after: Revision, through: Revision) {
+        self.state = state
         self.after = after
         self.through = through
-        self.urgency = urgency
-        self.state = state
     }
 
-    func batch(for group: WatchGroup<Encoder>) -> WatchBatch {
-        if let batch = awaited[group.number] { return batch }
+    /// That of the most urgent order; `nil` if none is left.
+    var urgency: WatchUrgency? { orders.keys.min() }
+
+    func batch(for group: WatchGroup<Encoder>, _ urgency: WatchUrgency) -> WatchBatch {
+        if let batch = awaited[group.number], batch.serves(urgency) { return batch }
         let batch = WatchBatch(after: after, through: through)
         batch.urgency = urgency
         awaited[group.number] = batch
-        if orders.last?.count ?? .max >= WatchLimits.groupsPerTurnMax { orders.append([]) }
-        orders[orders.count - 1].append((group, batch))
+        var parts = orders.removeValue(forKey: urgency) ?? []
+        if parts.last?.count ?? .max >= WatchLimits.groupsPerTurnMax { parts.append([]) }
+        parts[parts.count - 1].append((group, batch))
+        orders[urgency] = parts
         return batch
+    }
+
+    /// Removes the orders for one job, with the most urgent first. The others share its scan if there is room.
+    func takeOrders() -> [Order] {
+        var taken: [Order] = []
+        while let urgency, var parts = orders[urgency], taken.count + parts[0].count <= WatchLimits.groupsPerTurnMax {
+            taken += parts.removeFirst()
+            orders[urgency] = parts.isEmpty ? nil : parts
+        }
+        return taken
+    }
+
+    /// Ends a job, which has encoded `done` and left `rest`.
+    func finish(_ done: ArraySlice<Order>, leaving rest: [Order]) {
+        for order in done where awaited[order.group.number] === order.batch { awaited[order.group.number] = nil }
+        for urgency in WatchUrgency.allCases {
+            let part = rest.filter { $0.batch.urgency == urgency }
+            if !part.isEmpty { orders[urgency, default: []].insert(part, at: 0) }
+        }
     }
 }

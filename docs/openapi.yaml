@@ -3658,7 +3658,7 @@ components:
             type: {type: string, const: end}
             id: {type: string, description: "The watch's id, for `POST /v1/watch`."}
             reason: {type: string, enum: [compacted, diverged, forbidden, stopping]}
-            revision: {type: integer, description: "All changes up to this revision were sent. If a large batch broke off, some later ones were too."}
+            revision: {type: integer, description: The last revision fully sent.}
     Event:
       type: object
       description: |

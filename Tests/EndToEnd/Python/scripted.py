@@ -33,6 +33,14 @@ def suspend(seconds):
     _suspended += seconds
 
 
+def flush_logs():
+    """Records are handled on another thread, so one test could see those of the test before."""
+    for runtime in concord._runtime._runtimes[-1:]:
+        flushed = threading.Event()
+        runtime._records.put(flushed)
+        flushed.wait(PATIENCE)
+
+
 @dataclass
 class Seen:
     member: int
@@ -108,6 +116,7 @@ class Scripted(unittest.TestCase):
     """Three members that grant whatever is asked, unless `script` says otherwise."""
 
     def setUp(self):
+        flush_logs()
         self.seen = []
         self.scripts = {}
         self.grants = {}

@@ -7,7 +7,7 @@ import time
 from unittest import mock
 
 import concord
-from launcher import PATIENCE
+from launcher import PATIENCE, until
 from scripted import BROKEN, TTL, Answer, Scripted, problem, suspend
 
 START, RESULT = "POST /v1/schedules", "PATCH /v1/schedules"
@@ -68,6 +68,7 @@ class Timetables(Scripted):
         self.script(START, runs[0], skipped, conflict, *runs[1:], problem(403, "forbidden"))
         with mock.patch("concord._limits.CALENDAR_ERROR_PAUSE", 0), self.assertLogs("concord") as logs:
             self.assertRaises(concord.AccessDenied, self.client.run_each, "/a", job, cron="@daily")
+            until(lambda: "two different schedules" in "".join(logs.output), "the warning")
         self.assertEqual([it.body.get("after_ms") for it in self.requests(START)], [None, -3, -3, -3, -2, -1])
         self.assertEqual(self.results(), [False, True])
         self.assertRegex("".join(logs.output), "(?s)KeyError.*two different schedules")
@@ -82,7 +83,7 @@ class Timetables(Scripted):
         self.script(START, answer("skipped", wait_ms=1, passed_over="2030-03-04T05:00"), answer("blocked"))
         with self.assertLogs("concord") as logs:
             self.assertFalse(self.client.run_once("/a", self.fail, cron="@daily"))
-        self.assertIn("passes over 2030-03-04T05:00", "".join(logs.output))
+            until(lambda: "passes over 2030-03-04T05:00" in "".join(logs.output), "the warning")
         with self.assertRaises(concord.ConcordError) as raised:
             self.client.run_once("/a", self.fail, cron="@daily")
         self.assertEqual((raised.exception.code, self.requests(START)[0].body.get("lease")), ("no_space", None))

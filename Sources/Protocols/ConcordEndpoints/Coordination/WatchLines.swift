@@ -67,11 +67,11 @@ extension WatchLines {
     /// Encodes the events of complete revisions, one line per revision. A revision larger than `bytesMax` is split
     /// across several lines.
     /// - Returns: the lines, grouped into parts of up to about that size to bound each connection's output buffer.
-    static func events(_ events: [Event], withValues: Bool, id: [UInt8]?, bytesMax: Int) -> [[UInt8]] {
-        var parts: [[UInt8]] = []
-        var writer = ByteWriter()
+    static func events(_ events: [Event], withValues: Bool, id: [UInt8]?, bytesMax: Int) -> [WatchPart] {
+        var parts: [WatchPart] = []
+        var (writer, first) = (ByteWriter(), Revision.zero)
         func close(_ writer: inout ByteWriter) {
-            if writer.count > 0 { parts.append(writer.bytes) }
+            if writer.count > 0 { parts.append(WatchPart(from: first, writer.bytes)) }
             writer = ByteWriter()
         }
         var start = 0
@@ -84,6 +84,7 @@ extension WatchLines {
                 let count = length(of: rest, withValues: withValues, bytesMax: bytesMax)
                 let isWhole = part == 1 && count == rest.count
                 if !isWhole || writer.count >= bytesMax / 4 { close(&writer) }
+                if writer.count == 0 { first = revision }
                 write(
                     rest.prefix(count), revision, part: isWhole ? nil : (part, isLast: count == rest.count),
                     withValues: withValues, id: id, into: &writer)

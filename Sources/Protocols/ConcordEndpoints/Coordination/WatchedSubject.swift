@@ -55,8 +55,9 @@ package struct WatchedSubject: WatchEncoder {
         return chunk(document)
     }
 
-    package func encode(_ events: [Event]) -> [[UInt8]] {
-        WatchLines.events(events, withValues: withValues, id: id, bytesMax: eventsBytesMax).map(chunk)
+    package func encode(_ events: [Event]) -> [WatchPart] {
+        WatchLines.events(events, withValues: withValues, id: id, bytesMax: eventsBytesMax)
+            .map { WatchPart(from: $0.revision, chunk($0.bytes)) }
     }
 
     package func encode(_ notice: WatchNotice) -> [UInt8] {

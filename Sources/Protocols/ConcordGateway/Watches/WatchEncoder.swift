@@ -15,8 +15,20 @@ package protocol WatchEncoder: Hashable, Sendable {
     static func parse(_ answer: QueryResult) -> State
     func encode(_ state: State, at revision: Revision) -> [UInt8]
     /// Encodes the events of whole revisions, in parts of up to about 1 MiB.
-    func encode(_ events: [Event]) -> [[UInt8]]
+    func encode(_ events: [Event]) -> [WatchPart]
     func encode(_ notice: WatchNotice) -> [UInt8]
+}
+
+/// Output that a stream sends in one step.
+package struct WatchPart: Sendable {
+    /// The revision of its first event. The parts before it hold all earlier ones.
+    package let revision: Revision
+    package let bytes: [UInt8]
+
+    package init(from revision: Revision, _ bytes: [UInt8]) {
+        self.revision = revision
+        self.bytes = bytes
+    }
 }
 
 package enum WatchContent: Equatable, Sendable {

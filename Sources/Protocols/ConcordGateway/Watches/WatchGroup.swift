@@ -8,13 +8,13 @@ final class WatchBatch {
     /// The revision at which the batch ends (inclusive). For a state, it is `nil` until a job has copied one.
     var through: Revision?
     /// `nil` until the worker has encoded them.
-    var parts: [[UInt8]]?
+    var parts: [WatchPart]?
     /// Whether the revisions were compacted before the worker got to them.
     var isLost = false
     var urgency = WatchUrgency.captured
     private var budget: BatchBudget?
 
-    init(after: Revision, through: Revision?, parts: [[UInt8]]? = nil) {
+    init(after: Revision, through: Revision?, parts: [WatchPart]? = nil) {
         self.after = after
         self.through = through
         self.parts = parts
@@ -22,7 +22,7 @@ final class WatchBatch {
 
     deinit { budget?.usedBytes -= bytesCount }
 
-    private var bytesCount: Int { parts?.reduce(0) { $0 + $1.count } ?? 0 }
+    private var bytesCount: Int { parts?.reduce(0) { $0 + $1.bytes.count } ?? 0 }
 
     /// Counts an encoded batch against `budget` until it is released.
     func charge(to budget: BatchBudget) {

@@ -305,7 +305,7 @@ package final class WatchHub<Encoder: WatchEncoder> {
 
     private func end(_ stream: WatchStream<Encoder>, _ reason: WatchEnd) {
         let watcher = stream.watcher
-        send(stream.group.encoder.encode(.end(reason, stream.revision, next: stream.offset)), to: watcher)
+        send(stream.group.encoder.encode(.end(reason, stream.sentRevision, next: stream.offset)), to: watcher)
         leaveGroup(stream)
         watcher.streams.removeAll { $0 === stream }
         guard watcher.streams.isEmpty else { return }

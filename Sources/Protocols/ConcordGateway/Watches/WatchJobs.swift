@@ -84,7 +84,8 @@ final class WatchJobs<Encoder: WatchEncoder> {
             return WatchJobs.encode(encoders, bytesMax: bytesMax) { encoder in
                 guard case .state(let query) = encoder.content else { return [] }
                 if parsed?.query != query { parsed = (query, Encoder.parse(state.answer(query))) }
-                return parsed.map { [encoder.encode($0.state, at: state.revision)] } ?? []
+                return parsed.map { [WatchPart(from: state.revision, encoder.encode($0.state, at: state.revision))] }
+                    ?? []
             }
         } then: { [self] results in
             isEncodingStates = false
@@ -107,7 +108,7 @@ final class WatchJobs<Encoder: WatchEncoder> {
             guard let state else { return encoders.map { _ in [] } }
             let events = state.events(of: Set(encoders.map { $0.subject }), after: after, through: through)
             return WatchJobs.encode(encoders, bytesMax: bytesMax) { $0.encode(events[$0.subject] ?? []) }
-        } then: { [self] (results: [[[UInt8]]]) in
+        } then: { [self] (results: [[WatchPart]]) in
             isEncodingEvents = false
             for order in orders.prefix(results.count) { order.batch.isLost = isLost }
             let rest = complete(orders, with: results, charging: budgets.events)
@@ -117,18 +118,20 @@ final class WatchJobs<Encoder: WatchEncoder> {
     }
 
     /// Encodes for one group after another until the output is large enough.
-    private static func encode(_ encoders: [Encoder], bytesMax: Int, _ encode: (Encoder) -> [[UInt8]]) -> [[[UInt8]]] {
-        var (results, bytes) = ([[[UInt8]]](), 0)
+    private static func encode(_ encoders: [Encoder], bytesMax: Int, _ encode: (Encoder) -> [WatchPart])
+        -> [[WatchPart]]
+    {
+        var (results, bytes) = ([[WatchPart]](), 0)
         for encoder in encoders where bytes < bytesMax {
             let parts = encode(encoder)
-            bytes += parts.reduce(0) { $0 + $1.count }
+            bytes += parts.reduce(0) { $0 + $1.bytes.count }
             results.append(parts)
         }
         return results
     }
 
     /// - Returns: the orders that the job has left, and that somebody may still wait for.
-    private func complete(_ orders: [Order], with results: [[[UInt8]]], charging budget: BatchBudget) -> [Order] {
+    private func complete(_ orders: [Order], with results: [[WatchPart]], charging budget: BatchBudget) -> [Order] {
         for (order, parts) in zip(orders, results) {
             order.batch.parts = parts
             order.batch.charge(to: budget)

@@ -24,12 +24,14 @@ final class WatchStream<Encoder: WatchEncoder> {
     var position: Int?
     /// Like the group, the watcher holds this stream until the hub removes it.
     let watcher: Watcher<Encoder>
-    /// All changes up to this revision have been written to the output buffer.
+    /// All changes up to this revision have been written to the output buffer. The current batch begins after it.
     private(set) var revision: Revision
     private var sending: Sending?
     /// For a topic, the offset of the next message to send, which is the cursor instead of `revision`.
     private(set) var offset: UInt64?
     private var partsSent: UInt32 = 0
+    /// The last revision that those parts hold whole.
+    private var partsRevision = Revision.zero
     /// How often the current batch may still be released.
     private var releasesLeft = WatchLimits.releasesMax
     /// Whether the client has taken its last batch of several parts without a release.
@@ -49,6 +51,9 @@ final class WatchStream<Encoder: WatchEncoder> {
     var canAdvance: Bool {
         if case .batch(let batch) = sending { batch.parts != nil } else { isBehind }
     }
+
+    /// Where a client can resume, also in the middle of a batch.
+    var sentRevision: Revision { max(revision, partsRevision) }
 
     /// The batch that the stream is sending, or waits for.
     var batch: WatchBatch? {
@@ -150,6 +155,7 @@ final class WatchStream<Encoder: WatchEncoder> {
         let part = Int(partsSent)
         if part + 1 < parts.count {
             partsSent += 1
+            partsRevision = Revision(parts[part + 1].revision.rawValue - 1)
         } else {
             partsSent = 0
             if parts.count > 1, releasesLeft == WatchLimits.releasesMax { hasKeptUp = true }
@@ -158,7 +164,7 @@ final class WatchStream<Encoder: WatchEncoder> {
             revision = through
             isBehind = revision < (group.sendsState ? group.changedAt : state.revision)
         }
-        return part < parts.count ? parts[part] : []
+        return part < parts.count ? parts[part].bytes : []
     }
 }
 

@@ -29,8 +29,8 @@ extension HTTPScenario {
         static func parse(_ answer: QueryResult) {}
 
         func encode(_ state: (), at revision: Revision) -> [UInt8] { note(fixedState ?? word(revision.rawValue)) }
-        func encode(_ events: [Event]) -> [[UInt8]] {
-            events.isEmpty ? [] : note(events.map { word($0.revision.rawValue) })
+        func encode(_ events: [Event]) -> [WatchPart] {
+            events.isEmpty ? [] : note(events.map { WatchPart(from: $0.revision, word($0.revision.rawValue)) })
         }
 
         func encode(_ notice: WatchNotice) -> [UInt8] {

@@ -45,6 +45,27 @@ import Testing
         #expect(ends(etcd.exchange(connection)) == [12, 13, 0])
     }
 
+    @Test func `a put that keeps its value counts as if it carried it`() {
+        let etcd = EtcdHarness()
+        let connection = etcd.dial()
+        put(1..<3, bytes: 30_000, on: connection)
+        _ = etcd.exchange(connection)
+        etcd.gateway.limits.requestBytesMax = 100_000
+        func codes(keeping keys: Range<UInt8>, calls: Int) -> [Int] {
+            let steps = keys.map { key in
+                var put = EtcdPut([key], [])
+                put.keepsValue = true
+                return EtcdTransaction.Step.put(put)
+            }
+            let request = WireMessage(EtcdTransaction(then: steps))
+            for _ in 0..<calls { _ = connection.call(("etcdserverpb.KV/Txn", ""), [request]) }
+            return ends(etcd.exchange(connection)).sorted()
+        }
+        #expect(codes(keeping: 1..<2, calls: 5) == [0, 0, 0, 8, 8])
+        etcd.gateway.limits.requestBytesMax = 40_000
+        #expect(codes(keeping: 1..<3, calls: 1) == [0], "one transaction fits, however much it keeps")
+    }
+
     @Test func `a revision is split only for a watch that allows fragments`() {
         let etcd = EtcdHarness()
         let connection = etcd.dial()

@@ -57,7 +57,12 @@ class Etcd(World):
         return self.key(0).decode()
 
     def watchers(self, count: int) -> Iterable[Request]:
-        return (self.watches(self.state, number, 0) for number in range(count))
+        state = self.state
+        if state.pick("watched through", "grpc", "grpc", "json") == "grpc":
+            return (self.watches(state, number, 0) for number in range(count))
+        options = [(6, "prev_kv", state.flag("returns previous"))]
+        creations = ([(1, "create_request", [*self.span(state, number), *options])] for number in range(count))
+        return (http("POST /v3/watch", document(creation), waits=True) for creation in creations)
 
     def span(self, choices: Choices, number: int, fields: tuple[int, int] = (1, 2)) -> Message:
         shape = choices.pick("range", "one key", "all", "all", "up to a long key", "from a key")

@@ -1,7 +1,17 @@
 import ConcordBytes
-import ConcordModel
+package import ConcordModel
 
 extension StateMachine {
+    /// The size of the keys and values that the puts of either branch would write again without carrying them.
+    package func keptBytes(by transaction: EtcdTransaction) -> Int {
+        var bytes = 0
+        transaction.forEachStep { step in
+            guard case .put(let put) = step, put.keepsValue else { return }
+            bytes += tree.nodes.record(EtcdRange.stored(put.key))?.body.bytes.count ?? 0
+        }
+        return bytes
+    }
+
     func add(_ operation: EtcdOperation, to estimate: inout EntryEstimate) {
         switch operation {
         case .transaction(let transaction):

@@ -30,6 +30,9 @@ extension EtcdCall {
             return answerRead(transaction, in: isLocal ? state : nil)
         }
         let isTooLarge = bytes > state.setting(.etcdRequestBytesMax)
+        // A value that is kept gets a new copy, which an unread response may hold. One transaction must always fit.
+        let keptBytes = min(state.keptBytes(by: transaction), gateway.limits.requestBytesMax / 2)
+        if keptBytes > 0, !isTooLarge, let reason = hold(requestBytes: bytes + keptBytes) { return refuse(reason) }
         let proceed = { [self] (hasDuplicateKey: Bool) in
             guard !hasDuplicateKey, !isTooLarge else { return end(hasDuplicateKey ? .duplicateKey : .requestTooLarge) }
             transact(transaction) { [self] result, revision in answerWrite(result, at: revision) }

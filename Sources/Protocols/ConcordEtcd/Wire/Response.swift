@@ -24,8 +24,8 @@ struct Response: Sendable {
     private var position = 0
     /// Each list belongs at an offset of `bytes`.
     private var lists: ArraySlice<(offset: Int, list: List)> = []
-    /// The rest of a list or an item that is encoded, and is moved before anything else.
-    private var unmoved: ArraySlice<UInt8> = []
+    /// The pieces of an item that has begun, which are moved before anything else. None is a copy of a key or value.
+    private var unmoved: ArraySlice<ArraySlice<UInt8>> = []
     /// The size of the whole encoding.
     private(set) var size = 0
     private(set) var itemsCount = 0
@@ -126,9 +126,10 @@ struct Response: Sendable {
         while output.count < count {
             let room = count - output.count
             let end = min(lists.first?.offset ?? bytes.count, position + room)
-            if !unmoved.isEmpty {
-                output.append(contentsOf: unmoved.prefix(room))
-                unmoved = unmoved.count > room ? unmoved.dropFirst(room) : []
+            if let piece = unmoved.first {
+                output.append(contentsOf: piece.prefix(room))
+                unmoved[unmoved.startIndex] = piece.dropFirst(room)
+                if piece.count <= room { unmoved = unmoved.count > 1 ? unmoved.dropFirst() : [] }
             } else if position < end {
                 output.append(atMost: end - position) { $0.writeRaw(bytes, in: position..<end) }
                 position = end
@@ -142,25 +143,25 @@ struct Response: Sendable {
         }
     }
 
-    /// Encodes the items that fit into `output`, and the next one into `unmoved`.
+    /// Encodes the items that fit into `output`, and leaves the next one in `unmoved`.
     /// - Returns: the rest of the list.
     private mutating func move(_ list: List, _ count: Int, into output: inout [UInt8]) -> List? {
-        var excess: [UInt8] = []
+        var excess: [ArraySlice<UInt8>] = []
         defer { unmoved = excess[...] }
         switch list {
         case .encoded(let fields):
-            excess = fields
+            excess = [fields[...]]
             return nil
         case .entries(let field, var rest):
             while excess.isEmpty, let entry = rest.popFirst() {
                 let fits = output.count + protoSize(ofContent: entry.wireSize) <= count
-                if fits { output.append(entry, as: field) } else { excess.append(entry, as: field) }
+                if fits { output.append(entry, as: field) } else { excess = entry.pieces(as: field) }
             }
             return rest.isEmpty ? nil : .entries(field: field, rest)
         case .events(var rest):
             while excess.isEmpty, let event = rest.popFirst() {
                 let fits = output.count + protoSize(ofContent: event.wireSize) <= count
-                if fits { output.append(event) } else { excess = Response.encode([event], bytes: event.wireSize) }
+                if fits { output.append(event) } else { excess = event.pieces }
             }
             return rest.isEmpty ? nil : .events(rest)
         }
@@ -214,49 +215,4 @@ extension EtcdResponse {
     }
 
     var entriesCount: Int { steps.reduce(entries.count) { $0 + 1 + $1.entriesCount } }
-}
-
-extension EtcdKeyValue {
-    var wireSize: Int {
-        let numbers =
-            protoSize(ofField: created) + protoSize(ofField: modified)
-            + protoSize(ofField: version) + protoSize(ofField: UInt64(bitPattern: lease))
-        return numbers + protoSize(ofContent: keyRange.count)
-            + (valueRange.isEmpty ? 0 : protoSize(ofContent: valueRange.count))
-    }
-}
-
-extension EtcdEvent {
-    var wireSize: Int {
-        (isDeletion ? 2 : 0) + protoSize(ofContent: current.wireSize)
-            + (previous.map { protoSize(ofContent: $0.wireSize) } ?? 0)
-    }
-}
-
-extension [UInt8] {
-    fileprivate mutating func append(_ entry: EtcdKeyValue, as field: Int) {
-        let size = entry.wireSize
-        append(atMost: protoFieldBytesMax + size) {
-            $0.write(field: field, length: size)
-            $0.write(field: 1, length: entry.keyRange.count)
-            $0.writeRaw(entry.storage, in: entry.keyRange)
-            $0.write(field: 2, entry.created)
-            $0.write(field: 3, entry.modified)
-            $0.write(field: 4, entry.version)
-            if !entry.valueRange.isEmpty {
-                $0.write(field: 5, length: entry.valueRange.count)
-                $0.writeRaw(entry.storage, in: entry.valueRange)
-            }
-            $0.write(field: 6, UInt64(bitPattern: entry.lease))
-        }
-    }
-
-    fileprivate mutating func append(_ event: EtcdEvent) {
-        append(atMost: 2 * protoFieldBytesMax) {
-            $0.write(field: 11, length: event.wireSize)
-            $0.write(field: 1, event.isDeletion ? 1 : 0)
-        }
-        append(event.current, as: 2)
-        if let previous = event.previous { append(previous, as: 3) }
-    }
 }

@@ -1,7 +1,6 @@
 import ConcordBytes
 import ConcordGateway
 import ConcordModel
-import ConcordReplica
 import ConcordScenarios
 import ConcordScripted
 import ConcordState
@@ -95,19 +94,13 @@ import Testing
     }
 
     @Test(.optimized) func `a stream that ends within a batch names the last revision that it was sent`() throws {
-        let stream = watchLarge(id: 0)
-        _ = try read(stream, for: 20)
-        let writes = (0..<4).map { number in
-            let value = Array((String(repeating: "~", count: 300_000) + "v\(number)").utf8)
-            return Operation.put(PutOperation(key: Key(text: "/large/\(number)"), value: value, createsParents: true))
-        }
-        for write in writes { member.scripted.send(.write(write, .none), to: member.members[0]) }
-        member.pass(20)
+        member.put("/large", "small")
+        writeLarge("a")
+        let stream = watchLarge(id: 0, #","from":1"#)
         member.gateway.stop(.draining)
         let text = try read(stream, for: 50)
-        let sent = text.matches(of: /"type":"events",[^\[]*"revision":(\d+)/).map(\.output.1)
-        #expect((1..<4).contains(sent.count))
-        #expect(text.suffix(200).firstMatch(of: /"type":"end".*"revision":(\d+)/)?.output.1 == sent.last)
+        #expect(text.contains(#""value":"small""#) && marks(in: text) == ["a-0"])
+        #expect(text.suffix(100).firstMatch(of: /"type":"end".*"revision":(\d+)/)?.output.1 == "1")
     }
 
     @Test(.optimized) func `stalled streams that hold a compacted revision are disconnected for one that reads`() throws

@@ -250,9 +250,10 @@ final class EtcdWatchHub {
         // The watches of one range follow each other, and share one encoding of their events.
         var shared: [UInt8]?
         while let watch = collecting.popFirst() {
-            let isNextAlike = collecting.first?.hasPending(of: watch) == true
+            let isDue = watch.stage == .current && !watch.pending.isEmpty
+            let isNextAlike = isDue && collecting.first?.hasPending(of: watch) == true
             defer { if !isNextAlike { shared = nil } }
-            guard watch.stage == .current, !watch.pending.isEmpty else { continue }
+            guard isDue else { continue }
             if watch.stream.call?.isFull == true {
                 fallBehind(watch, from: scanned + 1)
             } else {

@@ -75,7 +75,10 @@ final class QueryHub {
     private let settings: ConsulSettings
     private var views: [Key: View] = [:]
     private var index: RangeIndex<View>
-    private var queue: ArraySlice<View> = []
+    /// A slice keeps what it has dropped, so a view that leaves is replaced with `nil`.
+    private var queue: ArraySlice<View?> = []
+    /// The views that are yet to be freed. That takes long for one with thousands of tags or a large filter.
+    private var removed: [View] = []
     private var lastSerial: UInt64 = 0
     /// What the views have gained since the unused ones were last dropped.
     private var added = (count: 0, bytes: 0)
@@ -102,7 +105,7 @@ final class QueryHub {
     }
 
     var nextDeadline: UInt64 {
-        guard queue.isEmpty, scanned.events == 0 || blockedCount == 0 else { return 0 }
+        guard queue.isEmpty, removed.isEmpty, scanned.events == 0 || blockedCount == 0 else { return 0 }
         guard blockedCount > 0 else { return .max }
         return min(nextSweep, gateway.member.isInOutage ? .max : gateway.member.outageAt ?? .max)
     }
@@ -141,7 +144,14 @@ final class QueryHub {
     // MARK: A turn
 
     func serve(_ state: StateMachine) {
-        guard blockedCount > 0 || !queue.isEmpty else { return }
+        if blockedCount > 0 || !queue.isEmpty { serveViews(state) }
+        guard !removed.isEmpty else { return }
+        let end = gateway.environment.nanoseconds() + OverloadLimits.turnNanoseconds
+        while removed.popLast() != nil, !removed.isEmpty, gateway.environment.nanoseconds() <= end {}
+        if removed.isEmpty { removed = [] }
+    }
+
+    private func serveViews(_ state: StateMachine) {
         let end = gateway.environment.nanoseconds() + OverloadLimits.turnNanoseconds
         var mayWork: Bool { gateway.environment.nanoseconds() <= end }
         if hadAccessControl != state.isAccessEnabled {
@@ -157,8 +167,9 @@ final class QueryHub {
         }
         if gateway.now >= nextSweep || gateway.member.isInOutage && !wasInOutage { sweep() }
         wasInOutage = gateway.member.isInOutage
-        while let view = queue.first {
+        while case let view?? = queue.first {
             if !serveNext(of: view, state) {
+                queue[queue.startIndex] = nil
                 queue.removeFirst()
                 view.isQueued = false
             }
@@ -203,8 +214,8 @@ final class QueryHub {
         guard let position = views.index(forKey: view.identity), views.values[position] === view else { return }
         views.remove(at: position)
         index.remove(view)
-        // The queue's storage may keep the view for long.
         view.answer = nil
+        removed.append(view)
     }
 
     private func dropUnused() {

@@ -3,24 +3,28 @@ import ConcordBytes
 /// A request's path and query, decoded as Go does.
 struct ConsulTarget: Sendable {
     let path: [UInt8]
-    private var parameters: [(name: ArraySlice<UInt8>, value: [UInt8])] = []
+    /// The decoded names and values. They share one buffer, because a query may have thousands.
+    private var text: [UInt8] = []
+    private var parameters: [(name: Range<Int>, value: Range<Int>)] = []
 
     init(path: ArraySlice<UInt8>, query: ArraySlice<UInt8>) throws(ConsulReply) {
-        guard let decoded = ConsulTarget.decoded(path) else {
+        var decoded: [UInt8] = []
+        decoded.reserveCapacity(path.count)
+        text.reserveCapacity(query.count)
+        guard decoded.append(decoding: path, plus: UInt8(ascii: "+")) != nil else {
             throw ConsulReply(400, "the path has an invalid percent-encoding")
         }
         guard ConsulTarget.isPrintable(decoded) else { throw ConsulReply(400, "the path has an unprintable character") }
         self.path = decoded
         // Go drops such a parameter, which would turn a conditional write into a plain one.
         for pair in query.split(separator: UInt8(ascii: "&")) {
-            let spaced = pair.map { $0 == UInt8(ascii: "+") ? 0x20 : $0 }
-            let name = spaced.prefix { $0 != UInt8(ascii: "=") }
-            guard let value = ConsulTarget.decoded(spaced.dropFirst(name.count + 1)),
-                let name = ConsulTarget.decoded(name)
+            let name = pair.prefix { $0 != UInt8(ascii: "=") }
+            guard let value = text.append(decoding: pair.dropFirst(name.count + 1), plus: 0x20),
+                let name = text.append(decoding: name, plus: 0x20)
             else {
                 throw ConsulReply(400, "the query has an invalid percent-encoding")
             }
-            parameters.append((name[...], value))
+            parameters.append((name, value))
         }
     }
 
@@ -32,22 +36,6 @@ struct ConsulTarget: Sendable {
                 default: true
                 }
             }
-    }
-
-    private static func decoded(_ text: ArraySlice<UInt8>) -> [UInt8]? {
-        guard text.contains(UInt8(ascii: "%")) else { return Array(text) }
-        var (bytes, rest) = ([UInt8](), text)
-        while let byte = rest.popFirst() {
-            guard byte == UInt8(ascii: "%") else {
-                bytes.append(byte)
-                continue
-            }
-            guard let high = rest.popFirst()?.hexadecimalValue, let low = rest.popFirst()?.hexadecimalValue else {
-                return nil
-            }
-            bytes.append(high << 4 | low)
-        }
-        return bytes
     }
 
     /// The percent-encoded path without empty and dot components, if the path has any.
@@ -67,11 +55,15 @@ struct ConsulTarget: Sendable {
         }
     }
 
-    subscript(name: StaticString) -> [UInt8]? { parameters.first { $0.name.equals(name) }?.value }
+    subscript(name: StaticString) -> [UInt8]? {
+        parameters.first { text[$0.name].equals(name) }.map { Array(text[$0.value]) }
+    }
 
-    func has(_ name: StaticString) -> Bool { parameters.contains { $0.name.equals(name) } }
+    func has(_ name: StaticString) -> Bool { parameters.contains { text[$0.name].equals(name) } }
 
-    func all(_ name: StaticString) -> [[UInt8]] { parameters.filter { $0.name.equals(name) }.map(\.value) }
+    func all(_ name: StaticString) -> [[UInt8]] {
+        parameters.filter { text[$0.name].equals(name) }.map { Array(text[$0.value]) }
+    }
 
     /// Consul answers 500 if the value is no number.
     func number(_ name: StaticString) throws(ConsulReply) -> UInt64? {
@@ -92,9 +84,9 @@ struct ConsulTarget: Sendable {
     var identity: [UInt8] {
         var writer = ByteWriter(capacity: path.count + 64)
         writer.writeBytes(path)
-        for (name, value) in parameters where !ConsulTarget.waitingNames.contains(where: name.equals) {
-            writer.writeBytes(slice: name)
-            writer.writeBytes(value)
+        for (name, value) in parameters where !ConsulTarget.waitingNames.contains(where: text[name].equals) {
+            writer.writeBytes(slice: text[name])
+            writer.writeBytes(slice: text[value])
         }
         return writer.bytes
     }
@@ -102,4 +94,24 @@ struct ConsulTarget: Sendable {
     private static let waitingNames: [StaticString] = [
         "index", "hash", "wait", "token", "stale", "consistent", "cached", "dc",
     ]
+}
+
+extension [UInt8] {
+    /// - Parameter plus: what a plus sign stands for.
+    /// - Returns: where the decoded bytes are, or `nil` if a percent-encoding is invalid.
+    fileprivate mutating func append(decoding text: ArraySlice<UInt8>, plus: UInt8) -> Range<Int>? {
+        let start = count
+        var rest = text
+        while let byte = rest.popFirst() {
+            guard byte == UInt8(ascii: "%") else {
+                append(byte == UInt8(ascii: "+") ? plus : byte)
+                continue
+            }
+            guard let high = rest.popFirst()?.hexadecimalValue, let low = rest.popFirst()?.hexadecimalValue else {
+                return nil
+            }
+            append(high << 4 | low)
+        }
+        return start..<count
+    }
 }

@@ -48,11 +48,10 @@ enum RunDeclaration {
         help: "Tests this running cluster instead of starting one; one URL for each member.")
     static let prefix = Flag(
         "prefix", nodePath, default: "/", help: "With --endpoints: the existing node in which the run creates its own.")
+    static let neededToken =
+        "a token with kv:write below --prefix; lock also needs kv:admin, locks:write and leases:write"
     static let tokenFile = OptionalFlag(
-        "token-file", environment: "CONCORD_TOKEN_FILE", .path(),
-        help:
-            "With --endpoints: a token with kv:write below --prefix; lock also needs kv:admin, locks:write and leases:write."
-    )
+        "token-file", environment: "CONCORD_TOKEN_FILE", .path(), help: "With --endpoints: \(neededToken).")
     static let caFile = OptionalFlag(
         "ca-file", environment: "CONCORD_CA_FILE", .path(), help: "With --endpoints: the authorities that verify https."
     )

@@ -17,7 +17,7 @@ extension WorkloadClient {
         try prepare("the guard of \(path)") {
             switch send("PUT", "/v1/guards\(path)", body: .object(["lock": .text(lock)])) {
             case .done, .refused("guarded", _): return ()
-            case .refused("forbidden", let answer): throw RunError(answer.document["detail"]?.text ?? "forbidden")
+            case .refused("forbidden", let answer): throw Self.missingRight(answer)
             // Retry: just after startup, a member may not know yet that all members support guards.
             case .refused, .none, .unknown: return nil
             }
@@ -49,11 +49,16 @@ extension WorkloadClient {
         try prepare(target) {
             switch send("GET", target) {
             case .done: return ()
-            case .refused("forbidden", let answer): throw RunError(answer.document["detail"]?.text ?? "forbidden")
+            case .refused("forbidden", let answer): throw Self.missingRight(answer)
             case .refused(let code, _): throw RunError("this server has no \(target): \(code)")
             case .none, .unknown: return nil
             }
         }
+    }
+
+    /// A refusal names only the right for one request, which may be less than the workload needs later.
+    private static func missingRight(_ answer: Answer) -> RunError {
+        RunError("\(answer.document["detail"]?.text ?? "forbidden"). Use \(RunDeclaration.neededToken)")
     }
 
     /// Repeats a request until it succeeds.

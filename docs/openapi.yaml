@@ -699,7 +699,7 @@ paths:
         - $ref: "#/components/parameters/values"
         - name: acls
           in: query
-          description: Include the ZooKeeper ACLs that are not open.
+          description: Include the ZooKeeper ACLs that are not open. A node that has been deleted since has the one that it had last, unless that was open.
           schema: {type: boolean}
           allowEmptyValue: true
         - $ref: "#/components/parameters/limit"
@@ -722,7 +722,7 @@ paths:
                   feature_level: {type: integer}
                   keys: {type: array, items: {$ref: "#/components/schemas/KeyVersion"}}
                   next: {type: string}
-              example: {revision: 71, feature_level: 6, keys: [{key: /app, create_revision: 3, revision: 3, bytes: 68, next_sequence: 2}]}
+              example: {revision: 71, feature_level: 7, keys: [{key: /app, create_revision: 3, revision: 3, bytes: 68, next_sequence: 2}]}
         "400": {$ref: "#/components/responses/InvalidRequest"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -736,7 +736,7 @@ paths:
       operationId: undo
       summary: Write earlier contents of keys of any protocol
       description: |
-        `concord undo` uses this, from feature level 6. All steps run in one revision, in order, and are judged by their net
+        `concord undo` uses this. All steps run in one revision, in order, and are judged by their net
         effect on quotas. If one fails, nothing changes and the response is its error with its `index`. A key that is not at
         `if_revision`, or that a lease or session owns, gives `conflict`. The body has at most 4 MiB.
 
@@ -1400,8 +1400,8 @@ paths:
       summary: Stop the renewals of a lease, and let it end without overlap
       description: |
         Keep-alives get `lease_expired` from now on. The lease keeps what it owns until its owner has stopped and revokes
-        it, or until it expires. With a fencing token, this happens only if that grant is still current. Needs feature
-        level 4, and the same rights as a revocation.
+        it, or until it expires. With a fencing token, this happens only if that grant is still current. It needs
+        the same rights as a revocation.
       parameters:
         - name: ttl
           in: query
@@ -1556,7 +1556,7 @@ paths:
         "409":
           description: |
             `lock_held`: another lease holds the lock and the request has no `wait`. `lock_timeout`: the wait elapsed or
-            was cancelled. `conflict`: the cluster's feature level does not support locks yet.
+            was cancelled.
           content:
             application/problem+json:
               schema: {$ref: "#/components/schemas/Problem"}
@@ -1773,7 +1773,7 @@ paths:
         "409":
           description: |
             `conflict`: `time_ms` is too far from the leader's clock, the latest run lies in the future, the records do not
-            allow `for`, the lease holds the lock for another run, or the feature level is too low.
+            allow `for`, or the lease holds the lock for another run.
           content:
             application/problem+json:
               schema: {$ref: "#/components/schemas/Problem"}
@@ -1815,7 +1815,7 @@ paths:
         "408": {$ref: "#/components/responses/Timeout"}
         "409":
           description: |
-            `stale_token`: the lease does not hold the lock with this token. `conflict`: the feature level is too low.
+            `stale_token`: the lease does not hold the lock with this token.
           content:
             application/problem+json:
               schema: {$ref: "#/components/schemas/Problem"}
@@ -1850,7 +1850,7 @@ paths:
         "408": {$ref: "#/components/responses/Timeout"}
         "409":
           description: |
-            `conflict`: a run is going on, or the feature level is too low.
+            `conflict`: a run is going on.
           content:
             application/problem+json:
               schema: {$ref: "#/components/schemas/Problem"}
@@ -1985,8 +1985,8 @@ paths:
       summary: Attach a machine, as its agent
       description: |
         Gives the machine a lease, unless it has one with the same token and TTL. While that runs, another machine of the
-        name gets `conflict`. Needs `services:admin:/@machines/NAME/` and `leases:write`. Below feature level 6, `id`,
-        `boot`, `from` and `metadata` are ignored. An agent's requests are safe to repeat, and take no retry id.
+        name gets `conflict`. Needs `services:admin:/@machines/NAME/` and `leases:write`.
+        An agent's requests are safe to repeat, and take no retry id.
       parameters:
         - name: address
           in: query
@@ -2072,7 +2072,7 @@ paths:
       parameters:
         - name: lease
           in: query
-          description: The machine's lease; any other gets `conflict`. `checked` needs it, and it needs feature level 6.
+          description: The machine's lease; any other gets `conflict`. `checked` needs it.
           schema: {type: string, pattern: "^[0-9a-fA-F]{16}$"}
           example: "00000000000003e8"
         - $ref: "#/components/parameters/timeout"
@@ -2116,7 +2116,7 @@ paths:
       tags: [services]
       operationId: departMachine
       summary: Say that an agent stops or its machine leaves, as that agent
-      description: Needs feature level 6, and `services:admin:/@machines/NAME/`.
+      description: Needs `services:admin:/@machines/NAME/`.
       parameters:
         - name: as
           in: query
@@ -2157,7 +2157,7 @@ paths:
       summary: Say that a machine is gone
       description: |
         Unlists its instances at once, even in panic. Its sessions end when its lease runs out. If its agent still runs,
-        the machine joins again. Needs feature level 6, and `services:admin:/@machines/NAME/`.
+        the machine joins again. Needs `services:admin:/@machines/NAME/`.
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
@@ -2770,7 +2770,7 @@ paths:
               example:
                 cluster_id: 5b0c1f8e7d6a49b2a3c4d5e6f7081920
                 leader: 0f1e2d3c4b5a69788796a5b4c3d2e1f0
-                feature_level: 6
+                feature_level: 7
                 members:
                   - id: 0f1e2d3c4b5a69788796a5b4c3d2e1f0
                     name: one
@@ -2778,8 +2778,8 @@ paths:
                     leader: true
                     peer_address: 127.0.0.1:7401
                     client_url: http://127.0.0.1:7400
-                    build: 0.5.0
-                    feature_level: 6
+                    build: 0.6.0
+                    feature_level: 7
                     match_index: 91
                     lag: 0
                     silent_ms: 0
@@ -2930,7 +2930,7 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Settings"}
-              example: {feature_level: 6, settings: {value_bytes_max: 1048576, path_bytes_max: 4096}}
+              example: {feature_level: 7, settings: {value_bytes_max: 1048576, path_bytes_max: 4096}}
         "400": {$ref: "#/components/responses/InvalidRequest"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -3204,7 +3204,7 @@ paths:
                 agreement: agreed
                 applied_index: 91
                 boot: 3
-                build: 0.5.0
+                build: 0.6.0
                 cluster_clock_ms: 81234
                 cluster_id: 5b0c1f8e7d6a49b2a3c4d5e6f7081920
                 commit_index: 91
@@ -3225,7 +3225,7 @@ paths:
                 state_hash: 9d5ed678fe57bcca610140957afab571
                 state_nodes_max: 10000000
                 term: 4
-                version: 0.5.0
+                version: 0.6.0
                 waiting_requests: 0
         "400": {$ref: "#/components/responses/InvalidRequest"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
@@ -3244,7 +3244,7 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Version"}
-              example: {version: 0.5.0, build: 0.5.0, api: [v1], feature_level: 6, cluster_feature_level: 6}
+              example: {version: 0.6.0, build: 0.6.0, api: [v1], feature_level: 7, cluster_feature_level: 7}
         "400": {$ref: "#/components/responses/InvalidRequest"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "429": {$ref: "#/components/responses/Overloaded"}
@@ -3756,7 +3756,7 @@ components:
           type: integer
           minimum: 0
           maximum: 281474976710656
-          description: Raises the cluster's revision to at least this. It needs empty `nodes`, the right `cluster:admin` and feature level 6.
+          description: Raises the cluster's revision to at least this. It needs empty `nodes` and the right `cluster:admin`.
     ImportedNode:
       type: object
       description: A node needs `value` or `value_base64`. Its numbers are 0 by default.
@@ -4439,7 +4439,7 @@ components:
               name: {type: string}
               role: {type: string, enum: [voter, learner, incoming, outgoing]}
               observer: {type: boolean, description: "True for an observer, which is a `learner` for good; otherwise absent."}
-              priority: {type: integer, description: From 0 to 100; absent below feature level 6.}
+              priority: {type: integer, description: From 0 to 100.}
               leader: {type: boolean}
               peer_address: {type: string}
               client_url: {type: string}
@@ -4470,7 +4470,7 @@ components:
         peer: {type: string, description: "HOST:PORT of the peer port."}
     MemberChange:
       type: object
-      description: At least one field must be non-empty. All but `add` and `remove` need feature level 6.
+      description: At least one field must be non-empty.
       additionalProperties: false
       properties:
         add: {type: array, maxItems: 64, items: {$ref: "#/components/schemas/NewMember"}}

@@ -11,7 +11,7 @@ import Testing
         cluster = clock.member()
     }
 
-    /// Rejects the first `times` requests that start with `line`. Members 2 and 3 simulate the previous build.
+    /// Rejects the first `times` requests that start with `line`.
     private func refuse(_ line: String, times: Int) {
         let left = Mutex(times)
         cluster.setFault { request in
@@ -21,10 +21,7 @@ import Testing
                 return true
             }
             guard isRefused else { return nil }
-            let isUpgraded = request.port == 1
-            return .answer(
-                isUpgraded
-                    ? .problem(409, "conflict", retryable: true, retryAfter: 1000) : .problem(404, "not_found"))
+            return .answer(.problem(409, "conflict", retryable: true, retryAfter: 1000))
         }
     }
 
@@ -63,7 +60,7 @@ import Testing
         let result = await clock.pass(until: scope)
         let error = #expect(throws: ConcordError.self) { try result.get() }
         #expect(error?.code == .conflict && error?.outcomeUnknown == false)
-        #expect(error?.detail == "why" || error?.detail.contains("every member is upgraded") == true)
+        #expect(error?.detail == "why")
         #expect((Duration.seconds(3)..<Duration.seconds(6)).contains(clock.now - begun))
     }
 }

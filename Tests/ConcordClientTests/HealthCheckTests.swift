@@ -206,12 +206,4 @@ extension RecipeScenario {
         }
         #expect(events == Array(repeating: "invalid_argument", count: 8))
     }
-
-    @Test func `a cluster from before health checks is named as the cause`() async throws {
-        let version = #"{"version":"0.2.0","build":"","api":["v1"],"feature_level":3,"cluster_feature_level":3}"#
-        let old = TransportReply(status: 200, headers: [], body: Array(version.utf8))
-        let client = try client(ScriptedTransport([.success(.problem(400, "invalid_request")), .success(old)]))
-        let error = try await failure { () throws(ConcordError) in try await client.addInstance(web, to: "web") }
-        #expect(error.code == .conflict && error.detail.contains("need feature level 4, but the cluster is at 3"))
-    }
 }

@@ -59,23 +59,8 @@ import Testing
         guard case .returned = error?.bodyOutcome else { throw try #require(error) }
     }
 
-    @Test func `a member that knows no calendars is reported as too old`() async throws {
-        let body =
-            #"{"type":"about:blank","title":"","status":400,"code":"invalid_request","retryable":false,"#
-            + #""detail":"the body has the unknown member 'cron'; it may have \"lease\""}"#
-        let reply = TransportReply(status: 400, headers: [], body: Array(body.utf8))
-        cluster.setFault { $0.line == "POST /v1/schedules/job" ? .answer(reply) : nil }
-        let client = try clock.client(of: cluster)
-        let result = await clock.pass(
-            until: Task { try await client.withLock("/job", on: RunCalendar(cron: "@daily")) { _ in 17 } })
-        let error = #expect(throws: ConcordError.self) { try result.get() }
-        #expect(error?.code == .conflict && error?.detail.contains("upgraded") == true)
-    }
-
-    @Test(arguments: [404, 409])
-    func `a cluster that has no schedules yet runs nothing`(status: Int) async throws {
-        let reply: TransportReply =
-            status == 404 ? .problem(404, "not_found") : .problem(409, "conflict", retryable: true)
+    @Test func `a start that needs a higher feature level runs nothing`() async throws {
+        let reply = TransportReply.problem(409, "conflict", retryable: true)
         cluster.setFault { $0.line == "POST /v1/schedules/job" ? .answer(reply) : nil }
         let (result, runs) = try await run()
         let error = #expect(throws: ConcordError.self) { try result.get() }

@@ -7,7 +7,7 @@ import Testing
 
     @Test(arguments: [["web", "Web"], ["Web", "web"]])
     func `a right on one spelling of a service gives nothing on another`(order: [String]) {
-        let consul = ConsulHarness(level: 5)
+        let consul = ConsulHarness()
         let tokens = [
             "web": consul.issueToken("lower", service(.write, "/web")),
             "Web": consul.issueToken("upper", service(.write, "/Web")),
@@ -35,14 +35,14 @@ import Testing
     }
 
     @Test func `a token without any right is told the one that a renewal needs`() {
-        let consul = ConsulHarness(level: 5)
+        let consul = ConsulHarness()
         let token = consul.issueToken("idle")
         let reply = consul.fetch("PUT /v1/session/renew/81e0b8b8-cb5e-5b7f-0000-000000000026", token: token)
         #expect(reply.status == 403 && reply.body.contains("leases:write"))
     }
 
     @Test func `a reply with several spellings is not kept when access control begins`() {
-        let consul = ConsulHarness(level: 5)
+        let consul = ConsulHarness()
         for (name, port) in [("web", 7001), ("Web", 7002)] {
             consul.fetch("PUT /v1/agent/service/register", #"{"ID":"i\#(port)","Name":"\#(name)","Port":\#(port)}"#)
         }
@@ -52,7 +52,7 @@ import Testing
     }
 
     @Test func `a member without a leader does not call a new token unknown, even in a stale read`() {
-        let consul = ConsulHarness(level: 5)
+        let consul = ConsulHarness()
         let old = consul.issueToken("old", Right(.services, .read))
         consul.pass(100)
         consul.unreachable = [consul.follower]
@@ -63,7 +63,7 @@ import Testing
     }
 
     @Test func `a name with a slash is not below the right on its first part, and the members have one name`() {
-        let consul = ConsulHarness(level: 5)
+        let consul = ConsulHarness()
         let token = consul.issueToken("app", service(.write, "/web"), service(.write, "/Consul"))
         let reader = consul.issueToken("reader", Right(.services, .read))
         #expect(consul.fetch("GET /v1/concord/addresses?service=web/x", token: token).status == 403)

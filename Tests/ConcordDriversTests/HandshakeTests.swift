@@ -1,3 +1,4 @@
+import ConcordModel
 import ConcordBytes
 import ConcordDrivers
 import ConcordRaft
@@ -48,7 +49,8 @@ private func nonce(_ byte: UInt8) -> [UInt8] { [UInt8](repeating: byte, count: P
 private func identity(_ name: String, cluster: UInt128? = nil, id: UInt128? = nil) -> PeerIdentity {
     PeerIdentity(
         id: MemberID(id ?? UInt128(name.utf8.first ?? 0)), name: name, boot: 3, peerAddress: "127.0.0.1:7401",
-        clientURL: "http://127.0.0.1:7400", featureLevel: 1, build: "1.0", clusterID: cluster.map(ClusterID.init))
+        clientURL: "http://127.0.0.1:7400", featureLevel: ModelLimits.featureLevel, build: "1.0",
+        clusterID: cluster.map(ClusterID.init))
 }
 
 @Suite struct HandshakeTests {
@@ -249,6 +251,19 @@ private func identity(_ name: String, cluster: UInt128? = nil, id: UInt128? = ni
         }
         let result = conversation.acceptor.receive(&input, output: &conversation.toDialer)
         #expect(result == .failed(.otherVersion(oldest: 7, newest: 9)))
+        let answer = conversation.dialer.receive(&conversation.toDialer, output: &conversation.toAcceptor)
+        #expect(answer == .failed(.refused(.otherVersion)))
+    }
+
+    @Test func `a peer that offers less than the floor is refused`() {
+        var peer = identity("n")
+        peer.featureLevel = ModelLimits.featureLevelFloor - 1
+        var (conversation, input) = (Conversation(), ByteQueue())
+        PeerFrame.append(.hello, to: &input) {
+            $0.writeRaw(PeerHello(role: .dialer, nonce: nonce(4), identity: peer).encoded())
+        }
+        let result = conversation.acceptor.receive(&input, output: &conversation.toDialer)
+        #expect(result == .failed(.levelTooLow(peer.featureLevel)))
         let answer = conversation.dialer.receive(&conversation.toDialer, output: &conversation.toAcceptor)
         #expect(answer == .failed(.refused(.otherVersion)))
     }

@@ -4,9 +4,8 @@ import ConcordReplica
 import Testing
 
 @Suite struct PeerLaneTests {
-    @Test(arguments: [[6, 6], [6, 5], [5, 6]] as [[UInt16]])
-    func `a heartbeat overtakes an entry on a full socket if both members offer level 6`(levels: [UInt16]) throws {
-        let pair = try PeerPair(levels: levels)
+    @Test func `a heartbeat overtakes an entry on a full socket`() throws {
+        let pair = try PeerPair()
         try #require(try pair.connect())
         let entry = Entry(
             index: LogIndex(1), term: Term(1), clock: 0, kind: .commands, payload: Array(repeating: 7, count: 2 << 20))
@@ -26,7 +25,7 @@ import Testing
                 lanes.append(message.lane)
             }
         }
-        #expect(lanes == (levels == [6, 6] ? [.control, .log] : [.log, .control]))
+        #expect(lanes == [.control, .log])
         #expect(pair.dialer.backlogs == [])
     }
 }

@@ -30,8 +30,8 @@ import Testing
             answer.text
                 == #"{"cluster_id":"000000000000000000000000000000cd","feature_level":2,"leader":"00000000000000000000000000000001","members":["#
                 + #"{"build":"x","client_url":"http://127.0.0.1:7400","feature_level":3,"id":"00000000000000000000000000000001","lag":0,"leader":true,"#
-                + #""match_index":9,"name":"one","peer_address":"127.0.0.1:7401","role":"voter","silent_ms":3},"#
-                + #"{"id":"00000000000000000000000000000002","leader":false,"name":"two","peer_address":"127.0.0.1:7411","role":"learner"}]}"#
+                + #""match_index":9,"name":"one","peer_address":"127.0.0.1:7401","priority":50,"role":"voter","silent_ms":3},"#
+                + #"{"id":"00000000000000000000000000000002","leader":false,"name":"two","peer_address":"127.0.0.1:7411","priority":50,"role":"learner"}]}"#
         )
         #expect(JSONDocument.decodeReply(ClusterDocument.self, from: answer.body)?.members.count == 2)
     }

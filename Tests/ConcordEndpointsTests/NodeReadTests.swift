@@ -16,6 +16,7 @@ import Testing
     init() {
         var status = EndpointFixture.status()
         status.epoch = Epoch(status.termNumber)
+        status.featureLevel = ModelLimits.featureLevel
         gateway = Gateway(member: MemberView(status: status), environment: .fixed, now: 0)
         port = MemoryPort(gateway)
         port.add(HTTPFrontEnd(EndpointFixture().endpoints, gateway))

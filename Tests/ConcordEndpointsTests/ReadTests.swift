@@ -60,13 +60,8 @@ import Testing
     ])
     func `only the JSON form's tag changes with the children`(query: String, sent: String, status: Int, tag: String) {
         let node = EndpointFixture.node(childRevision: 20)
-        for level: UInt16 in [2, 3] {
-            var (api, member) = (api, EndpointFixture.status())
-            member.featureLevel = level
-            api.localMember.refresh(status: member, readiness: .ready)
-            let answer = api.answer("GET /v1/kv/a\(query)", ["If-None-Match: \"\(sent)\""], when: .answer(.node(node)))
-            #expect(answer?.status == status)
-            #expect(answer?.header("etag") == "\"\(level == 3 ? tag : "17")\"")
-        }
+        let answer = api.answer("GET /v1/kv/a\(query)", ["If-None-Match: \"\(sent)\""], when: .answer(.node(node)))
+        #expect(answer?.status == status)
+        #expect(answer?.header("etag") == "\"\(tag)\"")
     }
 }

@@ -73,13 +73,6 @@ import Testing
         #expect(etcd.call("kv/range", #"{"key":"YQ=="}"#) == #"{"revision":"1"}"#)
     }
 
-    @Test func `below feature level 4 a write is refused and the state keeps its hash`() {
-        let old = EtcdHarness(level: 3)
-        let before = old.state.revision
-        #expect(old.result("kv/put", #"{"key":"YQ=="}"#) == "not capable")
-        #expect(old.state.revision == before)
-    }
-
     @Test func `an import keeps revisions and leases, and shuts clients out until it ends`() {
         let entry = #"{"key":"YQ==","create_revision":"40","mod_revision":"50","version":"3","lease":"9"}"#
         #expect(etcd.result("concord/import", #"{"kvs":[\#(entry)]}"#) == "concord: no import is under way")

@@ -11,7 +11,7 @@ import Testing
 @Suite struct EtcdNewMemberTests {
     @Test(arguments: [true, false])
     func `a gRPC connection gets no answer before the member has been ready`(becomesReady: Bool) throws {
-        let cluster = EtcdHarness(level: 5)
+        let cluster = EtcdHarness()
         cluster.unreachable = [cluster.follower]
         try cluster.members[cluster.follower].restart(now: cluster.scripted.now)
         let port = cluster.port

@@ -11,9 +11,8 @@ import Testing
 @Suite struct SharedRightsTests {
     // MARK: etcd's protocol
 
-    @Test(arguments: [4, 5] as [UInt16])
-    func `an import needs an administrator, and leaves the revision exact in JSON`(level: UInt16) {
-        let etcd = EtcdHarness(level: level)
+    @Test func `an import needs an administrator, and leaves the revision exact in JSON`() {
+        let etcd = EtcdHarness()
         let writer = etcd.issueToken("writer", .allOfEtcd)
         let admin = etcd.issueToken("mover", .allOfEtcd, Right(.cluster, .admin))
         let before = etcd.lastIndex
@@ -26,9 +25,8 @@ import Testing
         #expect(etcd.result("concord/import", #"{"begin":true,"final_revision":"\#(1 << 48)"}"#, token: admin) == "ok")
     }
 
-    @Test(arguments: [4, 5] as [UInt16])
-    func `a key joins a lease only if its writer may write the keys that are there`(level: UInt16) {
-        let etcd = EtcdHarness(level: level)
+    @Test func `a key joins a lease only if its writer may write the keys that are there`() {
+        let etcd = EtcdHarness()
         let owner = etcd.issueToken("owner", Right(.write, etcd: EtcdRange(prefix: [0x61])))
         let other = etcd.issueToken("other", Right(.write, etcd: EtcdRange(prefix: [0x62])))
         etcd.call("lease/grant", #"{"ID":1,"TTL":60}"#, token: owner)
@@ -46,9 +44,8 @@ import Testing
         #expect(etcd.result("lease/revoke", #"{"ID":1}"#, token: owner) == "ok")
     }
 
-    @Test(arguments: [4, 5] as [UInt16])
-    func `a certificate stands for the user of its name in etcd's calls only`(level: UInt16) {
-        let etcd = EtcdHarness.withRoot(level: level)
+    @Test func `a certificate stands for the user of its name in etcd's calls only`() {
+        let etcd = EtcdHarness.withRoot()
         let consul = etcd.serveConsul()
         for line in ["PUT /v1/kv/a", "GET /v1/kv/a", "GET /v1/auth/tokens", "GET /v1/status", "GET /v1/snapshot"] {
             #expect(etcd.fetch(line, certificate: "root").status == 401, "\(line)")
@@ -70,27 +67,38 @@ import Testing
         }
     }
 
-    /// Members of older releases must decide alike about an entry, whoever has proposed it.
+    /// A stored entry must be decided as it was by the release that wrote it.
     @Test(arguments: [4, 5] as [UInt16])
     func `the stricter rights hold in the log from feature level 5`(level: UInt16) {
-        let etcd = EtcdHarness.withRoot(level: level)
-        let writer = TokenText.principal(of: ArraySlice(etcd.issueToken("writer", .allOfEtcd).utf8))
+        let token = TokenText.token(id: "writer", secret: String(repeating: "5e", count: 32))
+        let (writer, root) = (Array("writer".utf8), Array("root".utf8))
+        let digest = SHA256.digest(ArraySlice(token.utf8))
+        var before = StateMachine()
+        for operation: Operation in [
+            .raiseFeatureLevel(level),
+            .access(.initialize(id: root, digest: [UInt8](repeating: 1, count: 32), .closed)),
+            .access(.setRole(AccessRole(name: writer, rights: [.allOfEtcd]))),
+            .access(.createToken(id: writer, .digest(digest), TokenSettings(roles: [writer]))),
+        ] {
+            _ = before.apply(
+                Command(operation: operation, principal: Principal.local.bytes, featureLevel: before.featureLevel))
+        }
         var step = EtcdImport()
         step.begins = true
         let commands: [(Operation, Principal)] = [
-            (.etcd(.importing(step)), writer),
-            (.lease(.grant(ttlMilliseconds: 5000)), Principal(certificate: Array("root".utf8))),
+            (.etcd(.importing(step)), TokenText.principal(of: ArraySlice(token.utf8))),
+            (.lease(.grant(ttlMilliseconds: 5000)), Principal(certificate: root)),
         ]
         for (operation, principal) in commands {
-            var state = etcd.state
+            var state = before
             _ = state.apply(Command(operation: operation, principal: principal.bytes, featureLevel: level))
-            let hasRun = state.isImportingEtcd || state.revision > etcd.state.revision
+            let hasRun = state.isImportingEtcd || state.revision > before.revision
             #expect(hasRun == (level == 4))
         }
     }
 
     @Test func `setting the same password again keeps the logins, and their watches`() {
-        let etcd = EtcdHarness.withRoot(level: 4)
+        let etcd = EtcdHarness.withRoot()
         let login = etcd.call("auth/authenticate", #"{"name":"root","password":"secret"}"#)
         let token = login.firstMatch(of: /"token":"([^"]*)"/).map { String($0.output.1) }
         let watcher = etcd.begin("watch", #"{"create_request":{"key":"YQ=="}}"#, token: token)
@@ -144,8 +152,8 @@ import Testing
 
 extension EtcdHarness {
     /// Returns a cluster whose access control was turned on in etcd's way.
-    fileprivate static func withRoot(level: UInt16) -> EtcdHarness {
-        let etcd = EtcdHarness(level: level)
+    fileprivate static func withRoot() -> EtcdHarness {
+        let etcd = EtcdHarness()
         etcd.call("auth/user/add", #"{"name":"root","password":"secret"}"#)
         etcd.call("auth/user/grant", #"{"user":"root","role":"root"}"#)
         #expect(etcd.result("auth/enable") == "ok")

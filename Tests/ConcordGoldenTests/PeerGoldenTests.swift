@@ -216,7 +216,7 @@ import Testing
         let number: UInt8 = role == .dialer ? 1 : 2
         return Handshake(
             role: role, identity: identity(number), secret: [UInt8]("a secret of sixteen".utf8),
-            nonce: [UInt8](repeating: number, count: PeerHello.nonceBytes), output: &output)
+            nonce: [UInt8](repeating: number, count: PeerHello.nonceBytes), levelFloor: 2, output: &output)
     }
 
     /// Covers a complete handshake: both hellos, then both proofs over the transcript.
@@ -250,7 +250,7 @@ import Testing
         var queue = ByteQueue()
         PeerFrame.append(.message, to: &queue) { PeerMessage.membershipRequest.encode(into: &$0) }
         frames.append(("frame of a message", Array(queue.take(queue.count))))
-        var outbox = PeerOutbox(featureLevel: 6)
+        var outbox = PeerOutbox()
         outbox.append(.removed(LogIndex(7)))
         while case .piece(let piece) = outbox.next(turnBytes: 5) {
             PeerFrame.append(.piece, to: &queue) { piece.encode(into: &$0) }

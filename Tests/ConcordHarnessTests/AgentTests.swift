@@ -36,10 +36,8 @@ import Testing
         #expect(unmarked.code == .failure && unmarked.output.contains("another port"))
     }
 
-    @Test(arguments: [("mix", "agent-kill", "needs the workload 'service'"), ("service", "agent-cut,upgrade", "old")])
-    func `the faults of agents are refused where no agents run`(workload: String, faults: String, words: String) throws
-    {
-        let outcome = RunCommand(try parse(["run", "--workload", workload, "--nemesis", faults])).run()
-        #expect(outcome.code == .usage && outcome.error.contains(words))
+    @Test func `the faults of agents are refused where no agents run`() throws {
+        let outcome = RunCommand(try parse(["run", "--workload", "mix", "--nemesis", "agent-kill"])).run()
+        #expect(outcome.code == .usage && outcome.error.contains("needs the workload 'service'"))
     }
 }

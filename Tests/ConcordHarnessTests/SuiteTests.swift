@@ -71,14 +71,6 @@ import Testing
         #expect(lines.compactMap(\.last) == numbers && (outcome.code == .usage) == numbers.isEmpty)
     }
 
-    @Test(arguments: ["zookeeper", "zookeeper-watch", "reads", "rights", "lifetime", "grpc", "schedule"])
-    func `a workload that needs a new build never runs with old ones`(workload: String) throws {
-        let runs = (1...20).flatMap { SuitePlan.runs(of: "full", seed: $0) + SuitePlan.runs(of: "quick", seed: $0) }
-        #expect(!runs.contains { $0.workload == workload && $0.nemeses.contains("upgrade") })
-        let outcome = RunCommand(try parse("run --workload \(workload) --nemesis upgrade")).run()
-        #expect(outcome.code == .usage && outcome.error.contains("old builds"))
-    }
-
     @Test func `the faults of jobs run with no other workload`() throws {
         let runs = (1...20).flatMap { SuitePlan.runs(of: "full", seed: $0) }.filter { $0.workload != "jobs" }
         #expect(!runs.contains { $0.nemeses.contains { ["release", "freeze", "proxy", "rebuild"].contains($0) } })

@@ -8,8 +8,8 @@ import Testing
 
 /// Edge cases of recovery from divergence: before the divergence mark is durable, and after a crash during recovery.
 @Suite struct DivergedMemberTests {
-    private func cluster(_ levels: [Int: UInt16] = [:]) -> (harness: MemberHarness, leader: Int) {
-        let harness = MemberHarness(members: 3, snapshots: .tiny, stateChecks: .quick, levels: levels)
+    private func cluster() -> (harness: MemberHarness, leader: Int) {
+        let harness = MemberHarness(members: 3, snapshots: .tiny, stateChecks: .quick)
         harness.settle()
         harness.connect()
         let leader = harness.elect()
@@ -102,7 +102,7 @@ import Testing
 
     /// Peer addresses are part of the state, which a diverged member does not load at startup.
     @Test func `installing a replacement state updates the peer addresses`() throws {
-        let (harness, leader) = cluster([1: 2, 2: 2, 3: 2])
+        let (harness, leader) = cluster()
         let (wrong, moved) = ((leader + 1) % 3, (leader + 2) % 3)
         harness.addresses[moved] = "moved:1"
         harness.restart(moved)

@@ -1,3 +1,4 @@
+import ConcordGateway
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
@@ -8,6 +9,9 @@ import Testing
 
 /// Feature level upgrades and member info replication in a cluster of replicas.
 @Suite struct FeatureLevelTests {
+    private let floor = ModelLimits.featureLevelFloor
+    private let latest = ModelLimits.featureLevel
+
     private func levels(_ harness: MemberHarness) -> [UInt16] { harness.replicas.map(\.state.featureLevel) }
 
     private func connected(_ levels: [Int: UInt16], members: Int = 3, snapshots: SnapshotSettings = .init())
@@ -20,56 +24,75 @@ import Testing
         return harness
     }
 
-    @Test func `the feature level does not rise until every member has advertised its own`() {
-        let harness = MemberHarness(members: 3, levels: [1: 2, 2: 2, 3: 2])
+    @Test func `the level rises to the floor at once, and beyond it when every member has advertised its own`() {
+        let harness = MemberHarness(members: 3)
         let leader = harness.elect()
         for peer in 0..<3 where peer != leader {
             harness.pass(100)
-            #expect(harness.replicas[leader].state.featureLevel == 1)
+            #expect(levels(harness) == [floor, floor, floor])
             harness.replicas[leader].step(.peerConnected(harness.identity(of: peer)))
         }
         harness.pass(100)
-        #expect(levels(harness) == [2, 2, 2])
+        #expect(levels(harness) == [latest, latest, latest])
+    }
+
+    @Test func `below the floor, clients wait, and an operator still gets the member list`() {
+        let harness = MemberHarness(members: 3)
+        var holdsRaise = true
+        harness.intercept = { _, _, message in
+            guard holdsRaise, case .raft(let raft) = message, case .append(let append) = raft.body else {
+                return message
+            }
+            return append.entries.contains { $0.kind == .commands } ? nil : message
+        }
+        let leader = harness.elect()
+        let bodies = [
+            harness.put("/a", "1"), harness.get("/"), harness.get("/", .local),
+            .keepAlive(KeepAlive(leases: [LeaseID(1)], renews: true)), .cluster,
+        ]
+        for (id, body) in bodies.enumerated() { harness.request(UInt64(id) + 1, at: leader, timeout: 5000, body) }
+        harness.pass(50)
+        #expect(levels(harness) == [1, 1, 1] && harness.replies.map(\.id) == [RequestID(5)])
+        #expect(MemberView(status: harness[leader].status).unreadyReason?.contains("at feature level 1") == true)
+        holdsRaise = false
+        harness.pass(3000)
+        #expect(harness.replies.count == 5 && harness.replies.allSatisfy { $0.failure == nil })
+        #expect(MemberView(status: harness[leader].status).isReady)
     }
 
     @Test func `a learner can hold back the feature level`() {
-        let harness = connected([1: 3, 2: 1], members: 1)
+        let harness = MemberHarness(members: 1, levels: [1: floor, 2: floor])
         #expect(harness.elect() == 0)
-        harness.pass(50)
-        #expect(levels(harness) == [3])
-        let low = MemberHarness(members: 1, levels: [1: 1])
-        #expect(low.elect() == 0)
-        low.addJoiner()
+        harness.addJoiner()
         let addition = MemberAddition(id: 2, name: "m2", peerAddress: "m2:1")
-        low.request(1, at: 0, .write(.changeMembers(.init(add: [addition])), .none))
-        low.pass(20)
-        low.levels[1] = 3
-        low.restart(0)
-        _ = low.elect()
-        low.connect()
-        low.pass(500)
-        #expect(low.replicas[0].state.featureLevel == 1)
-        #expect(low.replicas[0].state.members.members.count == 2)
+        harness.request(1, at: 0, .write(.changeMembers(.init(add: [addition])), .none))
+        harness.pass(20)
+        harness.levels[1] = latest
+        harness.restart(0)
+        _ = harness.elect()
+        harness.connect()
+        harness.pass(500)
+        #expect(harness.replicas[0].state.featureLevel == floor)
+        #expect(harness.replicas[0].state.members.members.count == 2)
     }
 
     @Test func `a downgraded member holds back the feature level`() {
-        let harness = connected([1: 1, 2: 2, 3: 2])
-        let leader = harness.elect()
-        harness.levels = [1: 2, 2: 2, 3: 1]
+        let harness = connected([1: floor])
+        _ = harness.elect()
+        harness.levels = [3: floor]
         harness.restart(2)
         harness.connect()
         harness.restart(0)
         harness.connect()
         _ = harness.elect()
         harness.pass(500)
-        #expect(levels(harness) == [1, 1, 1])
-        _ = leader
+        #expect(levels(harness) == [floor, floor, floor])
     }
 
     @Test func `a late handshake from an earlier boot does not raise the feature level`() {
-        let harness = connected([1: 2, 2: 2, 3: 2])
+        let harness = connected([:])
         let old = harness.identity(of: 2)
-        harness.levels[3] = 1
+        harness.levels[3] = floor
         harness.restart(2)
         harness.connect()
         for member in 0..<2 { harness.replicas[member].step(.peerConnected(old)) }
@@ -77,11 +100,11 @@ import Testing
         harness.unreachable = [2]
         _ = harness.elect()
         harness.pass(500)
-        #expect(levels(harness).max() == 1)
+        #expect(levels(harness).max() == floor)
     }
 
     @Test func `a build below the cluster's feature level halts instead of installing a snapshot`() {
-        let harness = connected([1: 3, 2: 3, 3: 3], snapshots: SnapshotSettings(logBytes: 300))
+        let harness = connected([:], snapshots: SnapshotSettings(logBytes: 300))
         _ = harness.elect()
         harness.pass(300)
         harness.unreachable = [2]
@@ -91,29 +114,27 @@ import Testing
             harness.settle()
         }
         harness.pass(200)
-        harness.levels[3] = 2
+        harness.levels[3] = floor
         harness.eraseLog(2)
-        // A leader that remembers the erased entries would make the member halt for a rollback.
-        harness[leader].inputs.append(.resign)
-        harness.pass(200)
-        harness.restart(2)
+        // Peers that remember the erased entries would make the member halt for a rollback.
+        for member in 0..<3 { harness.restart(member) }
         harness.unreachable = []
         harness.connect()
         harness.pass(3000)
-        #expect(harness.halts[2] == .buildTooOld(featureLevel: 3))
+        #expect(harness.halts[2] == .buildTooOld(featureLevel: latest))
         #expect(!harness.notices.contains { if case .snapshotRefused = $0 { true } else { false } })
     }
 
     // MARK: Member info
 
-    @Test func `member info is replicated to all members at feature level 2`() {
-        let harness = connected([1: 2, 2: 2, 3: 2])
+    @Test func `member info is replicated to all members`() {
+        let harness = connected([:])
         _ = harness.elect()
         harness.pass(300)
         for replica in harness.replicas {
             let infos = replica.state.members.members.map(\.info)
             #expect(infos.map { $0?.clientURL } == ["http://m1", "http://m2", "http://m3"])
-            #expect(infos.allSatisfy { $0?.featureLevel == 2 && $0?.build == "test" && $0?.boot == 1 })
+            #expect(infos.allSatisfy { $0?.featureLevel == latest && $0?.build == "test" && $0?.boot == 1 })
         }
         let last = harness.replicas[0].lastIndex
         harness.restart(1)
@@ -122,13 +143,5 @@ import Testing
         harness.pass(1000)
         #expect(
             harness.replicas[0].lastIndex.rawValue - last.rawValue <= 2, "unchanged info is not rewritten")
-    }
-
-    @Test func `member info is not replicated at feature level 1`() {
-        let harness = connected([1: 1, 2: 2, 3: 2])
-        let leader = harness.elect()
-        harness.pass(500)
-        #expect(harness.replicas[leader].state.members.members.allSatisfy { $0.info == nil })
-        #expect(harness.replicas[leader].lastIndex == LogIndex(1))
     }
 }

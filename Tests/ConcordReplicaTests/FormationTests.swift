@@ -1,3 +1,4 @@
+import ConcordModel
 import ConcordRaft
 import ConcordReplica
 import ConcordStorage
@@ -9,7 +10,7 @@ import Testing
     private func identity(_ number: UInt128, _ name: String) -> PeerIdentity {
         PeerIdentity(
             id: MemberID(number), name: name, boot: 1, peerAddress: "\(name):1", clientURL: "http://\(name)",
-            featureLevel: 1, build: "test", clusterID: nil)
+            featureLevel: ModelLimits.featureLevel, build: "test", clusterID: nil)
     }
 
     private func formationOfA(listed: [ListedMember]? = nil) -> Formation {
@@ -51,7 +52,7 @@ import Testing
         for peer in [MemberID(2), MemberID(3)] { member.step(.peerMessage(from: peer, .announce(cluster))) }
         let record = try #require(member.takeEffects().memberRecord)
         member.step(.peerConnected(identity(4, "c")))
-        #expect(member.takeEffects().messages.isEmpty)
+        #expect(member.takeEffects().messages.allSatisfy(\.message.isRecollection))
         member.step(.memberRecordDurable)
         let notified = member.takeEffects().messages.filter {
             if case .formed(cluster, _) = $0.1 { true } else { false }
@@ -108,7 +109,7 @@ import Testing
             member.step(.peerMessage(from: MemberID(id), .announce(cluster)))
         }
         let effects = member.takeEffects()
-        #expect(effects.messages.isEmpty && effects.memberRecord == nil)
+        #expect(effects.messages.allSatisfy(\.message.isRecollection) && effects.memberRecord == nil)
         // It gets the configuration from a peer that has already formed the cluster.
         member.step(.peerMessage(from: MemberID(2), .formed(cluster, configuration(1, 2, 3))))
         #expect(member.takeEffects().memberRecord?.clusterID == cluster)
@@ -155,4 +156,9 @@ import Testing
         #expect(effects.memberRecord == nil)
         #expect(effects.halt == nil)
     }
+}
+
+extension PeerMessage {
+    /// One follows every handshake.
+    fileprivate var isRecollection: Bool { if case .recollection = self { true } else { false } }
 }

@@ -32,7 +32,7 @@ extension LeaseHarness {
 @Suite struct LimpingLeaderTests {
     @Test(arguments: [3, 5], [300, 1400] as [UInt64])
     func `a limping leader hands over within seconds, and only once`(members: Int, stall: UInt64) {
-        let cluster = LeaseHarness(members: members, level: 5)
+        let cluster = LeaseHarness(members: members)
         let (limping, term) = (cluster.leader, cluster.highestTerm)
         cluster.limp(upTo: stall, for: 6000) { [limping] }
         #expect(cluster.leaders.count == 1 && cluster.leaders != [limping])
@@ -123,7 +123,7 @@ extension LeaseHarness {
     }
 
     @Test func `while all disks stall, only a lease that was renewed before can be renewed`() {
-        let cluster = LeaseHarness(level: 5)
+        let cluster = LeaseHarness()
         let (renewed, fresh) = (cluster.grant(ttl: 5000), cluster.grant(ttl: 5000))
         cluster.pass(1000)
         _ = cluster.keepAlive(renewed, at: 0)

@@ -7,7 +7,7 @@ import Testing
 
 /// What every member finds, given what each reports of itself.
 @Suite struct HealthReportTests {
-    private var harness = LeaseHarness(level: 6)
+    private var harness = LeaseHarness()
     private var faults = [[MemberFault]](repeating: [], count: 3)
     private var clocks = [UInt64](repeating: 1 << 40, count: 3)
 
@@ -62,16 +62,6 @@ import Testing
             let found = Diagnosis(harness.replicas[member], wallMilliseconds: 0, namesTokens: true).findings
             #expect(found.first { $0.id == "member_down" }?.advice.hasSuffix(page) == true)
         }
-    }
-
-    @Test mutating func `below feature level 6 no member gets a report, and each says what it cannot examine`() {
-        harness = LeaseHarness(level: 5)
-        harness.intercept = { _, _, message in
-            if case .health = message { Issue.record("an older member would close its connection") }
-            return message
-        }
-        pass(seconds: 10)
-        #expect(findings(at: 0).sorted() == ["not_examined m2", "not_examined m3"])
     }
 
     @Test func `a logged warning is a fault until its lines stop, and a lasting one until it is resolved`() {

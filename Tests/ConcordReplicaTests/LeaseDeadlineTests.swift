@@ -33,16 +33,15 @@ import Testing
         return cluster.members[cluster.leader].status.lastNumber - before
     }
 
-    @Test(arguments: [4, 5] as [UInt16])
-    func `from level 5, a lease that is never renewed ends on time under changing leaders`(level: UInt16) {
-        let cluster = LeaseHarness(level: level)
+    @Test func `a lease that is never renewed ends on time under changing leaders`() {
+        let cluster = LeaseHarness()
         let lease = cluster.grant(ttl: 3000)
         let lifetime = outlive(lease, in: cluster, changingEvery: 500)
-        #expect(level == 5 ? (3089...3200).contains(lifetime ?? 0) : lifetime == nil)
+        #expect((3089...3200).contains(lifetime ?? 0))
     }
 
     @Test func `only the first renewal of a short lease is logged, and each leader then allows the full TTL`() {
-        let cluster = LeaseHarness(level: 5)
+        let cluster = LeaseHarness()
         let lease = cluster.grant(ttl: 3000)
         let revision = cluster.state.revision
         #expect([renew(lease, in: cluster), renew(lease, in: cluster)] == [1, 0])
@@ -51,7 +50,7 @@ import Testing
     }
 
     @Test func `a first renewal is not answered before it is committed`() {
-        let cluster = LeaseHarness(level: 5)
+        let cluster = LeaseHarness()
         let lease = cluster.grant(ttl: 3000)
         for follower in cluster.followers { cluster.members[follower].held = [.logWrites] }
         let request = cluster.keepAlive(lease, at: cluster.leader)
@@ -63,7 +62,7 @@ import Testing
     }
 
     @Test func `a first renewal is logged although all disks are full`() {
-        let cluster = LeaseHarness(level: 5)
+        let cluster = LeaseHarness()
         let lease = cluster.grant(ttl: 3000)
         for member in cluster.members { member.inputs.append(.diskSpace(isFull: true)) }
         cluster.pass(400)
@@ -72,7 +71,7 @@ import Testing
     }
 
     @Test(.optimized) func `a long lease ends at most a minute late, and never early`() {
-        let cluster = LeaseHarness(level: 5)
+        let cluster = LeaseHarness()
         let lease = cluster.grant(ttl: 400_000)
         for (wait, entries) in [(1000, 1), (50_000, 0), (10_000, 1), (50_000, 0)] as [(UInt64, UInt64)] {
             cluster.pass(wait)
@@ -81,19 +80,18 @@ import Testing
         #expect((412_000...460_000).contains(outlive(lease, in: cluster, changingEvery: 30_000) ?? 0))
     }
 
-    @Test(arguments: [4, 5] as [UInt16])
-    func `from level 5, an evicted lease ends on time under changing leaders`(level: UInt16) {
-        let cluster = LeaseHarness(level: level)
+    @Test func `an evicted lease ends on time under changing leaders`() {
+        let cluster = LeaseHarness()
         let lease = cluster.grant(ttl: 60_000)
         _ = renew(lease, in: cluster)
         _ = cluster.request(.write(.lease(.evict(lease, ttlMilliseconds: 3000)), .none), at: cluster.leader)
         let lifetime = outlive(lease, in: cluster, changingEvery: 500)
-        #expect(level == 5 ? (3089...3200).contains(lifetime ?? 0) : lifetime == nil)
+        #expect((3089...3200).contains(lifetime ?? 0))
     }
 
     /// The deadline of the eviction would not cover it.
     @Test func `no renewal is answered while an eviction waits for its commit`() {
-        let cluster = LeaseHarness(level: 5)
+        let cluster = LeaseHarness()
         let lease = cluster.grant(ttl: 3000)
         _ = renew(lease, in: cluster)
         for follower in cluster.followers { cluster.members[follower].held = [.logWrites] }
@@ -108,7 +106,7 @@ import Testing
     }
 
     @Test func `a renewal that is logged behind an eviction leaves its deadline`() {
-        let cluster = LeaseHarness(level: 5)
+        let cluster = LeaseHarness()
         let lease = cluster.grant(ttl: 3000)
         var state = cluster.state
         for operation in [LeaseOperation.evict(lease), .prolong([lease])] {
@@ -125,7 +123,7 @@ import Testing
     }
 
     @Test func `a renewal that a sole voter reads after a stall counts from the end of the stall`() {
-        let cluster = LeaseHarness(members: 1, level: 5)
+        let cluster = LeaseHarness(members: 1)
         let lease = cluster.grant(ttl: 1000)
         _ = cluster.keepAlive(lease, at: 0)
         cluster.pass(10)
@@ -137,7 +135,7 @@ import Testing
     }
 
     @Test func `a grant that is read after a stall has its full TTL under later leaders`() {
-        let cluster = LeaseHarness(level: 5)
+        let cluster = LeaseHarness()
         let request = cluster.request(.write(.lease(.grant(ttlMilliseconds: 3000)), .none), at: cluster.leader)
         stallBeforeReading(200, in: cluster)
         cluster.pass(2)
@@ -146,7 +144,7 @@ import Testing
     }
 
     @Test func `a restored lease gets one more full TTL`() {
-        let cluster = LeaseHarness(level: 5)
+        let cluster = LeaseHarness()
         let lease = cluster.grant(ttl: 3000)
         var state = cluster.state
         #expect(state.leaseTerms(lease)?.deadline != 0)

@@ -6,7 +6,7 @@ import Testing
 /// The eviction of a lease, and requests that need a higher feature level, in virtual time.
 @Suite struct LeaseEvictionTests {
     @Test func `an evicted lease is not renewed, but keeps its lock for the time that it was promised`() {
-        let cluster = LeaseHarness(level: 4)
+        let cluster = LeaseHarness()
         let (holder, waiter) = (cluster.grant(), cluster.grant(ttl: 60_000))
         let end = cluster.grantedAt - 2 + 1030
         _ = cluster.acquire("/x", holder, wait: 0, at: 0)
@@ -24,7 +24,7 @@ import Testing
     }
 
     @Test func `a replayed grant does not prolong an evicted lease`() {
-        let cluster = LeaseHarness(level: 4)
+        let cluster = LeaseHarness()
         let grant = ReplicaRequest.Body.write(.lease(.grant(ttlMilliseconds: 1000)), .key([1]))
         let first = cluster.request(grant, at: cluster.leader)
         cluster.pass(2)
@@ -39,7 +39,7 @@ import Testing
     }
 
     @Test func `an eviction can shorten a lease, but never prolongs it`() {
-        let cluster = LeaseHarness(level: 4)
+        let cluster = LeaseHarness()
         let lease = cluster.grant(ttl: 60_000)
         let end = cluster.now + 1030
         for _ in 0..<10 {
@@ -53,29 +53,17 @@ import Testing
     }
 
     @Test func `a new leader does not renew an evicted lease, and counts its shortened TTL`() {
-        let cluster = LeaseHarness(level: 4)
+        let cluster = LeaseHarness()
         let lease = cluster.grant(ttl: 60_000)
         _ = cluster.request(.write(.lease(.evict(lease, ttlMilliseconds: 5000)), .none), at: cluster.leader)
+        let evicted = cluster.now
         cluster.pass(100)
         cluster.unreachable = [cluster.leader]
-        let elected = cluster.electAnother()
+        _ = cluster.electAnother()
         let renewal = cluster.keepAlive(lease, at: cluster.leader)
-        cluster.pass(until: elected + 5150)
+        cluster.pass(until: evicted + 5150)
         #expect(cluster.isAlive(lease) && cluster.renewal(renewal)?.status == .expired)
         cluster.pass(200)
         #expect(!cluster.isAlive(lease))
-    }
-
-    @Test(arguments: [3, 4] as [UInt16])
-    func `level 3 refuses an eviction at once, and grants a lease without its process`(level: UInt16) {
-        let cluster = LeaseHarness(level: level)
-        let grant = cluster.request(.write(.lease(.grant(ttlMilliseconds: 1000, process: [1])), .none), at: 1)
-        cluster.pass(5)
-        let lease = LeaseID(cluster.outcome(grant)?.revision.rawValue ?? 0)
-        #expect(cluster.state.leaseView(lease)?.process == (level == 4 ? [1] : []))
-        let eviction = cluster.request(.write(.lease(.evict(lease)), .none), at: 1)
-        cluster.pass(5)
-        #expect(cluster.outcome(eviction) != nil)
-        #expect(cluster.refusal(eviction) == (level == 4 ? nil : .featureLevelTooLow))
     }
 }

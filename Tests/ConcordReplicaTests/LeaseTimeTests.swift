@@ -14,7 +14,7 @@ import Testing
 
     @Test func `a keep-alive at any member restores the full TTL without a log entry`() {
         let cluster = LeaseHarness()
-        let lease = cluster.grant()
+        let lease = cluster.grantAndRenew()
         let lastIndex = cluster.members[cluster.leader].log.lastIndex
         for round in 0..<12 {
             cluster.pass(900)
@@ -65,7 +65,7 @@ import Testing
 
     @Test func `a waiting keep-alive succeeds if the proposed expiry is never committed`() {
         let cluster = LeaseHarness()
-        let lease = cluster.grant()
+        let lease = cluster.grantAndRenew()
         let former = cluster.leader
         cluster.pass(until: cluster.grantedAt + patience - 20)
         cluster.unreachable = [former]

@@ -10,7 +10,7 @@ import Testing
     private func identity(_ number: UInt128, at address: String, boot: UInt64) -> PeerIdentity {
         PeerIdentity(
             id: MemberID(number), name: "m\(number)", boot: boot, peerAddress: address, clientURL: "http://m\(number)",
-            featureLevel: 1, build: "test", clusterID: nil)
+            featureLevel: ModelLimits.featureLevel, build: "test", clusterID: nil)
     }
 
     @Test func `without a leader, a member dials each listed address until that peer connects`() {
@@ -34,20 +34,13 @@ import Testing
         #expect(member.takeEffects().targets == ["elsewhere:1", "new2:1"])
     }
 
-    /// Simulator seed 5134: an old build kept the cluster at level 1, and the leader never found the moved member.
-    @Test(arguments: [2, 3] as [UInt16])
-    func `below level 3, a move is reported only if the leader's latest handshake has level 3`(level: UInt16) {
-        let harness = MemberHarness(members: 3, levels: [1: 3, 2: 3, 3: 1])
+    @Test func `a follower reports a move that the leader has not seen`() {
+        let harness = MemberHarness(members: 3)
         harness.unreachable = [2]
         let leader = harness.elect()
         harness.connect()
-        var handshake = harness.identity(of: leader)
-        handshake.featureLevel = level
         harness.replicas[1 - leader].step(.peerConnected(identity(3, at: "moved:1", boot: 2)))
-        harness.replicas[1 - leader].step(.peerConnected(handshake))
         harness.pass(1100)
-        let isFound = harness.replicas[leader].targets.contains("moved:1")
-        #expect(harness.replicas[leader].state.featureLevel == 1)
-        #expect(isFound == (level == 3))
+        #expect(harness.replicas[leader].targets.contains("moved:1"))
     }
 }

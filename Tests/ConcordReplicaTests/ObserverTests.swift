@@ -33,12 +33,4 @@ import Testing
         #expect(configuration.payload.suffix(11) == [2, 2, 0, 0, 0, 0x7E, 0x64, 0, 0, 0, 0])
         #expect(Configuration(payload: configuration.payload) == configuration)
     }
-
-    @Test func `roles and priorities are refused below their feature level`() {
-        let cluster = SiteCluster(places: [0, 0, 0], level: 5)
-        let last = cluster.lastIndex
-        cluster.assign(observers: [2])
-        cluster.assign(priorities: [0])
-        #expect(cluster.lastIndex == last)
-    }
 }

@@ -64,7 +64,7 @@ import Testing
 
     /// A forwarded command is dropped if its origin is missing or is not the sender, or if it is leader-only.
     @Test func `the leader ignores forwarded commands that the sender may not issue`() {
-        let cluster = MemberHarness(members: 3, levels: [1: 3, 2: 3])
+        let cluster = MemberHarness(members: 3)
         cluster.settle()
         cluster.connect()
         let leader = cluster.elect()

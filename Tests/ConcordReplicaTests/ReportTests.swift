@@ -7,7 +7,7 @@ import Testing
 /// Reported checks and their hidden leases.
 @Suite struct ReportTests {
     private static let instance = ServiceInstanceKey(service: [0x77], id: [0x31])
-    private var cluster = LeaseHarness(level: 4)
+    private var cluster = LeaseHarness()
 
     private var follower: Int { (cluster.leader + 1) % 3 }
     private var check: HealthCheck? { cluster.state.health(of: Self.instance)?.checks.first }
@@ -93,7 +93,7 @@ import Testing
         let probe = Probe(kind: .tcp, host: "h", port: 1, timeoutMilliseconds: 50)
         let schedule = ProbeSchedule(intervalMilliseconds: 3_600_000)
         let check = CheckDefinition(name: "p", source: .probed(probe, schedule), initialStatus: .passing)
-        cluster = LeaseHarness(members: 1, level: 4)
+        cluster = LeaseHarness(members: 1)
         cluster.write(.service(.registerWithHealth(Self.instance, .init(lease: nil, document: [], checks: [check]))))
         let result = HealthChange.Kind.status(check: "p", definedAt: cluster.state.revision, .unreachable, reason: "")
         cluster.write(.service(.changeHealth([HealthChange(Self.instance, result)])))

@@ -39,10 +39,9 @@ import Testing
         if case .rolledBack(let evidence) = cluster.halts[member] { evidence } else { nil }
     }
 
-    @Test(arguments: [4, 5] as [UInt16], [false, true])
-    func `a reverted member halts, and gives no write the outcome of a forgotten one`(level: UInt16, moves: Bool) throws
-    {
-        let cluster = LeaseHarness(level: level)
+    @Test(arguments: [false, true])
+    func `a reverted member halts, and gives no write the outcome of a forgotten one`(moves: Bool) throws {
+        let cluster = LeaseHarness()
         let member = (cluster.leader + 1) % 3
         let copy = Copy(of: cluster.members[member])
         try restart(member, of: cluster)
@@ -55,15 +54,13 @@ import Testing
         cluster.connect()
         cluster.pass(200)
         #expect(cluster.reply(to: write)?.failure != nil)
-        switch (evidence(at: member, of: cluster), level, moves) {
-        case (.laterRun, 5, _), (.forgottenWrites, 4, true), (.brokenPromise, 4, false): break
-        case let (other, _, _): Issue.record("the evidence is \(other as Any)")
-        }
+        let found = evidence(at: member, of: cluster)
+        if case .laterRun = found {} else { Issue.record("the evidence is \(found as Any)") }
         #expect(cluster.halts.count == 1)
     }
 
     @Test func `a member that is reverted with its memory takes no forgotten write for a new one`() throws {
-        let cluster = LeaseHarness(level: 4)
+        let cluster = LeaseHarness()
         let member = (cluster.leader + 1) % 3
         let (memory, log) = (cluster.members[member].replica, cluster.members[member].log)
         cluster.write(.putting("/forgotten"), at: member)
@@ -79,9 +76,8 @@ import Testing
         #expect(evidence(at: member, of: cluster) == .forgottenWrites)
     }
 
-    @Test(arguments: [4, 5] as [UInt16]) func `a crash that loses unsynced entries is no rollback`(level: UInt16) throws
-    {
-        let cluster = LeaseHarness(level: level)
+    @Test func `a crash that loses unsynced entries is no rollback`() throws {
+        let cluster = LeaseHarness()
         let member = (cluster.leader + 1) % 3
         for _ in 0..<3 {
             cluster.members[member].held = [.logWrites]
@@ -96,7 +92,7 @@ import Testing
     }
 
     @Test func `a leader whose directory is gone makes way, and takes no further part`() {
-        let cluster = LeaseHarness(level: 5)
+        let cluster = LeaseHarness()
         let former = cluster.leader
         cluster.members[former].inputs.append(.directoryLost)
         _ = cluster.electAnother()
@@ -108,7 +104,7 @@ import Testing
     }
 
     @Test func `a leader reports a follower that stays behind, and repeats that once a minute`() {
-        let cluster = LeaseHarness(level: 5)
+        let cluster = LeaseHarness()
         let (leader, stuck) = (cluster.members[cluster.leader], cluster.members[(cluster.leader + 1) % 3])
         func reports() -> Int {
             leader.notices.count { if case .memberStalled(let member, _) = $0 { member.id == stuck.id } else { false } }

@@ -7,7 +7,7 @@ import Testing
 @Suite struct ScheduleClockTests {
     @Test(arguments: 0..<3)
     func `a run starts by the clock of the leader, whichever member is asked`(member: Int) throws {
-        let cluster = LeaseHarness(level: 5)
+        let cluster = LeaseHarness()
         let hour: UInt64 = 3_600_000
         for number in 0..<3 {
             cluster.members[number].interference.wallOffset = (number == cluster.leader ? 5 : 9) * hour

@@ -164,7 +164,8 @@ import Testing
 
     @Test func `three members with three different states become read-only`() {
         let (harness, leader) = cluster()
-        diverge((leader + 1) % 3, in: harness, led: leader, at: 3)
+        let isDamaged = harness.replicas[(leader + 1) % 3].damageState { $0.damageHistory(at: 3, isConsistent: true) }
+        #expect(isDamaged)
         diverge((leader + 2) % 3, in: harness, led: leader, at: 4)
         harness.pass(300)
         #expect(agreements(harness) == [.divided, .divided, .divided])

@@ -6,9 +6,9 @@ import ConcordState
 import Testing
 
 @Suite struct SuccessionTests {
-    @Test(arguments: [[0, 0, 30], [0, 30, 0]], [5, 6] as [UInt16])
-    func `a stopping leader hands over within its site`(places: [Int], level: UInt16) {
-        let cluster = SiteCluster(places: places, level: level)
+    @Test(arguments: [[0, 0, 30], [0, 30, 0]])
+    func `a stopping leader hands over within its site`(places: [Int]) {
+        let cluster = SiteCluster(places: places)
         for round in 0..<5 as Range<UInt64> {
             let stopped = cluster.leader
             cluster.members[stopped].inputs += [.endWaits, .leaveOffice]
@@ -17,8 +17,6 @@ import Testing
             cluster.restart(stopped)
             cluster.run(1200 + 10 * round)
         }
-        let hasCandidacies = cluster.scripted.sent.contains { if case .candidacy = $0.message { true } else { false } }
-        #expect(hasCandidacies == (level == 6))
     }
 
     @Test func `the lead goes to the highest priority once, and the lowest leads if nobody else can`() {

@@ -9,7 +9,7 @@ import Testing
 
 /// What the leader logs, and what the members find, given the measurements of their machines.
 @Suite struct VitalsTests {
-    private var harness = LeaseHarness(level: 5)
+    private var harness = LeaseHarness()
     private var machines = [Vitals](repeating: Vitals(), count: 3)
 
     private var follower: Int { harness.followers.min() ?? 0 }
@@ -127,16 +127,5 @@ import Testing
         pass(seconds: 5)
         for member in observers { #expect(findings(at: member) == ["member_down \(name)"]) }
         #expect(findings(at: sick).first == "no_leader ")
-    }
-
-    @Test mutating func `below feature level 5 no member gets vitals, and nothing is logged`() {
-        harness = LeaseHarness(level: 4)
-        harness.intercept = { _, _, message in
-            if case .vitals = message { Issue.record("an older member would close its connection") }
-            return message
-        }
-        for member in 0..<3 { limit(member, toMebibytes: 256) }
-        pass(seconds: 6)
-        #expect(harness.state.room == .unlimited && findings(at: follower).isEmpty)
     }
 }

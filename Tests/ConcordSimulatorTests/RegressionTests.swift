@@ -5,7 +5,7 @@ import Testing
 /// Runs the situations in which seeds have found faults.
 ///
 /// A change of the product or the simulator can change what a seed does. If one no longer reaches its case, run a
-/// batch of its kind: `concord-sim --seeds A..B` prints the first seed that has reached each. For the three cases with
+/// batch of its kind: `concord-sim --seeds A..B` prints the first seed that has reached each. For the two cases with
 /// scripted faults, try the following seeds here.
 @Suite(.optimized) struct RegressionTests {
     @Test(arguments: RareCase.allCases) func `a run that reaches the case is clean`(_ rareCase: RareCase) {
@@ -24,8 +24,6 @@ extension RareCase {
         case .rivalGoneAfterHang: 137
         case .delayedMessageAtHealing: 34
         case .doctorBeyondLimit: 4_000_000_016
-        case .etcdBelowItsLevel: 2_000_000_596
-        case .consulBelowItsLevel: 3_000_000_002
         case .clientsAtStrandedMember: 220
         case .reconnectWhileDisksAreFull: 4
         case .diskFreedDuringPause: 315
@@ -47,10 +45,6 @@ extension RareCase {
         case .catchUpFromSlowDisk:
             plan.snapshots.logBytes = 300
             plan.script(isolations(until: 2000), lasting: 2000)
-        case .consulBelowItsLevel:
-            // The members elect nobody before one of them is left out of the healed quorum.
-            let first: UInt64 = 120 + seed % 100
-            plan.script(stride(from: first, to: first + 1300, by: 100).map { (.powerCutOfAll, $0) }, lasting: 1500)
         default: break
         }
         return plan

@@ -30,7 +30,7 @@ import Testing
     private static let noLayer = "w\u{1}\0\0\0"
 
     private func harness(_ context: Context = Context()) -> ZooKeeperHarness {
-        let harness = ZooKeeperHarness(level: 4)
+        let harness = ZooKeeperHarness()
         harness.frontEnds[0].settings.kerberos = KerberosSettings { context }
         return harness
     }

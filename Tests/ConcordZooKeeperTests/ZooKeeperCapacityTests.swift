@@ -9,7 +9,7 @@ import Testing
 
 /// Large requests, and clusters without space.
 @Suite struct ZooKeeperCapacityTests {
-    let harness = ZooKeeperHarness(level: 4)
+    let harness = ZooKeeperHarness()
 
     private func multi(_ requests: [ZooKeeperClient.Request]) -> ZooKeeperClient.Request {
         .init(code: .multi, body: requests.flatMap { Jute.header($0.code.rawValue) + $0.body } + Jute.endOfMulti)

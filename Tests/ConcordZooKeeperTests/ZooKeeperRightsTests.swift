@@ -12,7 +12,7 @@ import Testing
 
 /// What tokens and rights mean for sessions, the log and the audit log.
 @Suite struct ZooKeeperRightsTests {
-    let harness = ZooKeeperHarness(level: 4)
+    let harness = ZooKeeperHarness()
     private let old = TokenText.token(id: "app", secret: String(repeating: "a", count: 64))
     private let new = TokenText.token(id: "app", secret: String(repeating: "b", count: 64))
     private let app = Array("app".utf8)

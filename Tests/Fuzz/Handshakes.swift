@@ -1,3 +1,4 @@
+import ConcordModel
 import ConcordBytes
 import ConcordDrivers
 import ConcordRaft
@@ -40,7 +41,7 @@ private struct Conversation {
 private func identity(_ id: UInt128) -> PeerIdentity {
     PeerIdentity(
         id: MemberID(id), name: "a", boot: 3, peerAddress: "127.0.0.1:7401", clientURL: "http://127.0.0.1:7400",
-        featureLevel: 1, build: "1.0", clusterID: nil)
+        featureLevel: ModelLimits.featureLevel, build: "1.0", clusterID: nil)
 }
 
 /// Builds frames with valid lengths and checksums. Each holds a valid hello, bytes of the input, or an echoed proof.

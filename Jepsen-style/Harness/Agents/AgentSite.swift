@@ -46,11 +46,6 @@ final class AgentSite: Sendable {
         }
     }
 
-    /// Whether a build has the agent.
-    static func isOffered(by program: String) -> Bool {
-        (try? HostTools.run(program, ["agent", "--help"]))?.contains("--members") == true
-    }
-
     static func name(_ agent: Int) -> String { "a\(agent + 1)" }
 
     func port(_ agent: Int) -> UInt16 { cluster.agentPorts[agent] }

@@ -115,16 +115,12 @@ extension FaultContext {
         }
     }
 
-    /// Both callers need feature level 6.
     fileprivate func memberIDs() throws -> [String] {
         var entries: [HistoryValue] = []
         try require("the cluster listed its members") {
             guard let (_, list) = settledMembers() else { return false }
             entries = cluster.addresses.indices.compactMap { entry(of: $0, in: list) }
             return entries.count == cluster.addresses.count
-        }
-        guard entries.allSatisfy({ $0["feature_level"]?.int ?? 6 >= 6 }) else {
-            throw RunError("it needs release 0.5.0 or later")
         }
         return entries.compactMap { $0["id"]?.text }
     }

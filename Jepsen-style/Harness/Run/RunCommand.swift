@@ -73,12 +73,6 @@ package struct RunCommand {
             throw RunError("--nemesis must not repeat a kind or combine 'none' with others")
         }
         let workload = arguments[RunDeclaration.workload]
-        let isTooNew =
-            !Workloads.listeners(workload).isEmpty || workload == "lifetime" || Workloads.scheduled.contains(workload)
-            || Workloads.drivesLibrary(workload)
-        guard !isTooNew || !names.contains("upgrade") else {
-            throw RunError("the workload '\(workload)' cannot run with 'upgrade', because old builds do not support it")
-        }
         if workload != "jobs" {
             let unfit = NemesisKind.all.filter { $0.isForJobs && !($0.takesLocks && Workloads.hasJobs(workload)) }
             if let kind = unfit.first(where: { names.contains($0.name) }) {
@@ -95,9 +89,6 @@ package struct RunCommand {
         }
         if let kind = NemesisKind.all.first(where: { $0.isForAgents && names.contains($0.name) }) {
             guard workload == "service" else { throw RunError("the fault '\(kind.name)' needs the workload 'service'") }
-            guard !names.contains("upgrade") else {
-                throw RunError("'\(kind.name)' cannot be combined with 'upgrade', because old builds know no agents")
-            }
         }
         guard !names.contains("upgrade") || !names.contains("rebuild") && !names.contains("restore") else {
             throw RunError("'upgrade' cannot be combined with a fault that replaces the cluster")

@@ -59,11 +59,7 @@ struct RunOptions: Sendable {
 
     var kinds: [NemesisKind] { NemesisKind.all.filter { nemeses.contains($0.name) } }
 
-    /// Whether the server lacks the agent. A server that cannot be found is reported elsewhere.
-    private var lacksAgent: Bool { (try? RunCommand.server(program)).map { !AgentSite.isOffered(by: $0) } ?? false }
-
-    /// During an upgrade, the members do not have the feature level that agents need.
-    var hasAgents: Bool { target == "concord" && workload == "service" && !nemeses.contains("upgrade") && !lacksAgent }
+    var hasAgents: Bool { target == "concord" && workload == "service" }
 
     /// Removes the faults that this machine or the target cannot do.
     /// - Returns: their names, each with the reason.
@@ -71,9 +67,8 @@ struct RunOptions: Sendable {
         var skipped: [String] = []
         for kind in kinds {
             let obstacle = kind.obstacle(adapter: adapter, membersCount: membersCount, hasOldServer: oldProgram != nil)
-            guard let reason = obstacle ?? (kind.isForAgents && lacksAgent ? "needs a build that has the agent" : nil)
-            else { continue }
-            skipped.append("\(kind.name): \(reason)")
+            guard let obstacle else { continue }
+            skipped.append("\(kind.name): \(obstacle)")
             nemeses.removeAll { $0 == kind.name }
         }
         return skipped

@@ -30,7 +30,7 @@ package enum SuitePlan {
         NemesisKind.all.filter(\.isForJobs).map(\.name)
         + ["kill", "pause", "partition", "restart", "release revoke kill", "evict freeze partition"]
 
-    /// Each fault gets a run of its own. `upgrade` needs a workload that old builds support.
+    /// Each fault gets a run of its own.
     private static let singles: KeyValuePairs = [
         "register": "leader-alone kill rot", "tree": "kill-all membership upgrade",
         "append": "partition kill-majority disk-slow", "counter": "reset kill-one loss",

@@ -34,7 +34,7 @@ final class ServiceWorkload: Workload {
 
     func summary(of history: History) -> String? {
         let states = history.operations.filter { $0.function == "backend-state" }.map { $0.argument["state"]?.text }
-        guard !states.isEmpty else { return "no checked backends, which need feature level 4" }
+        guard !states.isEmpty else { return "no checked backends" }
         let counts = ["healthy", "sick", "closed"].map { state in "\(states.count { $0 == state }) times \(state)" }
         return "checked backends became " + counts.joined(separator: ", ")
     }

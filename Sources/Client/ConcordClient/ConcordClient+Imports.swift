@@ -22,7 +22,7 @@ extension ConcordClient {
 
     private func postImport(_ body: [UInt8]) async throws(ConcordError) {
         let call = RequestExecutor.Call(
-            request: .json("POST", "/v1/import", body), isWrite: true, needsNewerBuild: true)
+            request: .json("POST", "/v1/import", body), isWrite: true)
         _ = try await executor.run(call).decodeAfterWrite(ImportDocument.self)
     }
 

@@ -82,7 +82,7 @@ public struct ClusterStatus: Hashable, Sendable {
         public let role: String
         /// Whether this member is a learner for good: it serves clients, and nothing waits for it.
         public let isObserver: Bool
-        /// From 0 to 100. A leader hands over to a voter with a higher one. It is `nil` below feature level 6.
+        /// From 0 to 100. A leader hands over to a voter with a higher one.
         public let priority: Int?
         /// Whether this member is the leader.
         public let isLeader: Bool

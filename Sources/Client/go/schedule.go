@@ -24,7 +24,7 @@ func Every(period time.Duration) Schedule {
 func Monthly() Schedule { return Schedule{period: "month", shortest: 28 * 24 * time.Hour} }
 
 // Cron has the times of an expression such as "0 7 * * 1-5", in a zone such as "Europe/London". An empty zone is UTC.
-// Each time begins a period. The members must have release 0.5.0 or later.
+// Each time begins a period.
 func Cron(expression, zone string) Schedule {
 	return Schedule{isCron: true, cron: expression, zone: zone}
 }

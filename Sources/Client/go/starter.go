@@ -3,7 +3,6 @@ package concord
 import (
 	"context"
 	"net/http"
-	"regexp"
 	"time"
 )
 
@@ -137,9 +136,6 @@ func (s *starter) ask(ctx context.Context, lease *Lease) *Error {
 			return nil
 		}
 		s.mayHaveStarted = s.mayHaveStarted || err.OutcomeUnknown
-		if err.Code == "invalid_request" && unknownMember.MatchString(err.Detail) {
-			err.Detail = "Cron and For need members of release 0.5.0 or later, but one says: " + err.Detail
-		}
 		// A conflict that may pass waits for an upgrade, which is no outage.
 		if !err.isTransient || err.Is(ErrConflict) || !s.mayHaveStarted && s.client.now() >= s.outageDeadline {
 			return err
@@ -163,8 +159,6 @@ func (s *starter) send(ctx context.Context, lease *Lease) *Error {
 	}
 	return nil
 }
-
-var unknownMember = regexp.MustCompile(`unknown.*'(cron|zone|late|for|after_ms)'`)
 
 func (s *starter) question(lease *Lease) []byte {
 	document := s.schedule.document()

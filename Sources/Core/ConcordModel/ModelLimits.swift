@@ -3,7 +3,10 @@ package enum ModelLimits {
     package static let envelopeVersion: UInt8 = 1
     /// The highest feature level that this build supports. See `Operation.featureLevel` and `StateImage.version(at:)`
     /// for what each level adds.
-    package static let featureLevel: UInt16 = 6
+    package static let featureLevel: UInt16 = 7
+    /// The level of the last release. Every peer offers at least this, and clients wait until the cluster has reached
+    /// it. Lower levels occur only in stored data, and in the first entries of a new cluster.
+    package static let featureLevelFloor: UInt16 = 6
     /// The feature level from which a lease has a deadline on the cluster clock.
     package static let leaseDeadlinesFeatureLevel: UInt16 = 5
     /// The feature level from which `apply` checks the rights for imports from etcd and for attaching to etcd's leases,

@@ -35,21 +35,21 @@ package enum PeerMessage: Equatable, Sendable {
     indirect case stateReport(StateReport)
     /// Asks the leader for a snapshot at this index or later, because the sender's state has diverged.
     case snapshotRequest(from: LogIndex)
-    /// A keep-alive forwarded to the leader, which answers after a read barrier. Requires feature level 3.
+    /// A keep-alive forwarded to the leader, which answers after a read barrier.
     indirect case keepAliveRequest(id: UInt64, KeepAlive)
     case keepAliveResponse(id: UInt64, [LeaseRenewal], Revision, Epoch)
-    /// Gives the leader a restarted member's info, which it may not have seen. The leader must support level 3.
+    /// Gives the leader a restarted member's info, which it may not have seen.
     indirect case memberMet(MemberInfoOperation)
-    /// Asks a voter to repeat probes that got no answer at the leader. Requires feature level 4.
+    /// Asks a voter to repeat probes that got no answer at the leader.
     case probeRequests([ProbeRequest])
     case probeReports([ProbeReport])
-    /// Follows each handshake between members that both support feature level 5.
+    /// Follows each handshake.
     indirect case recollection(Recollection)
-    /// Goes to every member that supports feature level 5, about once a second.
+    /// Goes to every member, about once a second.
     indirect case vitals(Vitals)
-    /// Goes to every member that supports feature level 6, about once a second.
+    /// Goes to every member, about once a second.
     indirect case health(HealthReport)
-    /// Goes from each voter to the others that support feature level 6, about once a second and when it changes.
+    /// Goes from each voter to the others, about once a second and when it changes.
     indirect case candidacy(Candidacy, sentAt: UInt64)
     /// Returns the time of a candidacy at once, by which its sender measures the round trip.
     case candidacyEcho(sentAt: UInt64)

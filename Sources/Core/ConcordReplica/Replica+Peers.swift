@@ -8,7 +8,7 @@ extension Replica {
     mutating func connected(_ peer: PeerIdentity) {
         guard peer.id != record.id else { return }
         recordContact(of: peer)
-        sendRecollection(to: peer)
+        send(.recollection(recollection(of: peer.id)), to: peer.id)
         snapshotTransfers.reconnected(peer.id)
         sendCandidacy(to: peer.id)
         notifyIfRemoved(peer.id)
@@ -46,9 +46,7 @@ extension Replica {
             continueFormation()
         case .formed(let cluster, let configuration): receive(formed: cluster, configuration, from: sender)
         case .positionsRequest(let id): sendPositions(id: id, to: sender)
-        case .positionsResponse(let id, let positions):
-            checkOwnPosition(id: id, positions, from: sender)
-            answerCluster(id: id, positions: positions)
+        case .positionsResponse(let id, let positions): answerCluster(id: id, positions: positions)
         case .snapshotChunk(let chunk): receive(chunk, from: sender)
         case .snapshotStatus(let status): receive(status, from: sender)
         case .transferRequest(let id, let target): receiveTransferRequest(id: id, target: target, from: sender)

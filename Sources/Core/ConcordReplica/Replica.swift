@@ -235,7 +235,6 @@ package struct Replica: Sendable {
             askWhetherMember()
             lookForMovedMembers()
             beginLogBackup()
-            if runs.wantsPosition { askOwnPosition() }
             if self.now >= stalls.nextCheck { reportStalledMembers() }
         }
         writes.tick(now: self.now)

@@ -116,15 +116,9 @@
     /// Records and bytes checked per memory scrub step, which takes about 100 µs of a 2 ms turn.
     package static let scrubbedRecordsPerStep = 256
     package static let scrubbedBytesPerStep = 64 << 10
-    /// The feature level that introduces leases and keep-alive messages.
-    static let leasesFeatureLevel: UInt16 = 3
     /// A request stops waiting for the feature level to rise this long before its timeout, so that its answer names
     /// the level as the cause.
     static let featureLevelAnswerMilliseconds: UInt64 = 200
-    /// The feature level that introduces the `memberMet` message.
-    package static let memberMetFeatureLevel: UInt16 = 3
-    /// The feature level that introduces the `recollection` message.
-    package static let recollectionsFeatureLevel: UInt16 = 5
     /// The maximum number of leases in one keep-alive request.
     package static let leasesPerKeepAliveMax = 10_000
     /// How long a member gathers the renewals of agents. A round costs the leader several times as much as a renewal.

@@ -201,10 +201,9 @@ struct MachineKeeper {
             loseLease()
             return false
         }
-        // The identity is missing if the cluster has reached its feature level since.
         let isRight =
             view.address == attachment.view.address && view.departure == nil
-            && (!view.hasOwners || view.identity?.boot == settings.identity.boot)
+            && view.identity?.boot == settings.identity.boot
         if !isRight { attachAt = 0 }
         return isRight
     }
@@ -230,7 +229,7 @@ struct MachineKeeper {
     private mutating func sendDeparture(_ desk: inout Desk) {
         guard let (kind, call, sendAt) = departure, call == nil, sendAt <= desk.now, attaching == nil, !hasDeparted
         else { return }
-        guard let attachment, hasLease, attachment.view.hasOwners else { return hasDeparted = true }
+        guard let attachment, hasLease else { return hasDeparted = true }
         let query = "?as=\(kind.name)&lease=\(HexadecimalText.text(attachment.lease.rawValue))"
         departure?.call = desk.send(desk.request(.delete, query: query), patience: AgentLimits.farewellMilliseconds / 3)
     }

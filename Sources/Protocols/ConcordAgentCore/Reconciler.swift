@@ -158,7 +158,7 @@ struct Reconciler {
     private func report(
         _ reports: [MachineReport], checked: [ServiceInstanceKey], _ attachment: Attachment, _ desk: Desk
     ) -> (Purpose, MemberRequest) {
-        let query = attachment.view.hasOwners ? "?lease=\(HexadecimalText.text(attachment.lease.rawValue))" : ""
+        let query = "?lease=\(HexadecimalText.text(attachment.lease.rawValue))"
         let body = MachineReportDocument.body(of: reports, checked: checked)
         return (.report(reports, checked: checked), desk.request(.post, query: query, body: body))
     }

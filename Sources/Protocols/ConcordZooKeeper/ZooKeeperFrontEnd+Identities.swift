@@ -22,9 +22,9 @@ extension ZooKeeperFrontEnd {
     func identify(_ connection: ZooKeeperConnection, _ state: StateMachine) {
         connection.owner = owner(of: connection.channel)
         gateway.attribute(connection.channel, to: connection.channel.certificate)
-        guard let subject = connection.channel.subject, subject.count <= ZooKeeperLimits.credentialsBytesMax,
-            state.featureLevel >= ZNodeLimits.extensionsFeatureLevel
-        else { return }
+        guard let subject = connection.channel.subject, subject.count <= ZooKeeperLimits.credentialsBytesMax else {
+            return
+        }
         _ = connection.add(ACLIdentity(.x509, subject))
     }
 
@@ -80,9 +80,6 @@ extension ZooKeeperFrontEnd {
             deny(.sasl, [], .authFailed, connection)
             report(connection, reason)
             return .authFailed
-        }
-        guard state.featureLevel >= ZNodeLimits.extensionsFeatureLevel else {
-            throw failure("the cluster's feature level has no SASL")
         }
         switch connection.login.take() {
         case nil, .kerberos:

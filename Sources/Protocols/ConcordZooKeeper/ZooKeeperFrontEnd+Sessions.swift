@@ -59,7 +59,6 @@ extension ZooKeeperFrontEnd {
         if connection.channel.origin.excess != nil { return "there are too many connections" }
         if connection.channel.lacksTLS { return "this port requires TLS" }
         if gateway.member.awaitsFirstToken { return "the cluster has no token yet; run 'concord token init'" }
-        if state.featureLevel < ZNodeLimits.featureLevel { return "the cluster's feature level has no sessions" }
         // A client with a session from elsewhere is told that it has expired, which makes it start afresh.
         guard request.session == 0, request.lastSeenZxid > state.revision.rawValue else { return nil }
         return "the client has seen a zxid beyond this cluster's revision; restart it"

@@ -16,8 +16,7 @@ extension ZooKeeperFrontEnd {
         var (stepsCount, bytesCount, work) = (0, 0, 0)
         let share = min(ModelLimits.stepsPerCommandMax, ZooKeeperLimits.stepsPerRound / (gateway.queuedCount + 1))
         let context = WriteStep.Context(
-            identities: connection.identities, containerDelayMilliseconds: settings.containerDelayMilliseconds,
-            hasExtensions: state.featureLevel >= ZNodeLimits.extensionsFeatureLevel)
+            identities: connection.identities, containerDelayMilliseconds: settings.containerDelayMilliseconds)
         let caller = state.isAccessEnabled ? caller(connection, state) : nil
         for index in connection.queue.indices {
             guard case .write(let sent, _) = connection.queue[index].request, connection.queue[index].result == nil,

@@ -120,6 +120,9 @@ package struct ServerConfiguration: Sendable {
     /// Checks the constraints that involve several settings.
     /// - Returns: the problem and its fix, as a sentence without a full stop, or `nil` if the configuration is valid.
     package func validationError() -> String? {
+        if let cap = featureLevelMax, cap < ModelLimits.featureLevelFloor {
+            return FeatureLevelAdvice.refusal(ofCap: cap)
+        }
         guard let clientAddress = literal(listen) else {
             return "--listen '\(listen)' is not an IP address: a member listens on an address of its own machine, "
                 + "such as 127.0.0.1:7400 or 0.0.0.0:7400"
@@ -139,7 +142,7 @@ package struct ServerConfiguration: Sendable {
         }
         if secret.isEmpty && (!peerAddress.isLoopback || !clientAddress.isLoopback) {
             return "a member that can be reached from other machines needs a cluster secret: give every member the "
-                + "same --cluster-secret-file (make one with: openssl rand -hex 32 > cluster.secret)"
+                + "same --cluster-secret-file (make one with: umask 077; openssl rand -hex 32 >cluster.secret)"
         }
         if secret.isEmpty && previousSecret != nil {
             return "--previous-cluster-secret-file needs the new secret in --cluster-secret-file"

@@ -1,4 +1,4 @@
 /// The release that all programs of this build belong to.
 package enum Release {
-    package static let version = "0.5.0"
+    package static let version = "0.6.0"
 }

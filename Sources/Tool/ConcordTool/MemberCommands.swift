@@ -127,13 +127,7 @@ extension Tool {
 
     /// Changes the member with this id, or with this name if the name is unique.
     private func changeMember(_ idOrName: String) async throws(ConcordError) -> ExitCode {
-        let cluster = try await client.cluster()
-        let members = cluster.members
-        if parsed.command.last != "remove", members.contains(where: { $0.featureLevel ?? .max < 6 }),
-            cluster.featureLevel ?? 1 < 6
-        {
-            return fail("observers and priorities need feature level 6; 'concord member list' shows who is below it")
-        }
+        let members = try await client.cluster().members
         let named = members.first { $0.id == idOrName }.map { [$0] } ?? members.filter { $0.name == idOrName }
         guard let one = named.first else {
             let known = members.map { "\($0.name) (\($0.id))" }.joined(separator: ", ")

@@ -28,11 +28,8 @@ enum ToolLimits {
     static let undoStepBytes = (4 << 20) - 64
     /// How long `undo` waits for a quota of written bytes, which refuses for at most a minute.
     static let undoWaitSeconds = 90
-    /// What a node counts towards a quota beyond its key and value, and what ZooKeeper's metadata adds to that.
-    static let nodeBytes = 64
+    /// What ZooKeeper's metadata adds to the size of a node in a quota.
     static let attributesBytes = 47
-    /// The concurrent reads with which `undo` collects a past that is too large to list.
-    static let undoReadsInFlight = 32
     /// A command that is about to finish gets this long to do so after the reader of its output has left.
     static let brokenOutputMilliseconds: Int32 = 200
     /// How long it waits for news of every link and disk, which takes up to three seconds, and how often it asks.

@@ -37,7 +37,8 @@ final class ConnectionDriver {
             id: MemberID(1), name: "a", boot: 1, clusterID: ClusterID(1),
             raftStatus: RaftStatus(role: .leader, term: Term(1), leader: MemberID(1)), leaderClientURL: nil,
             commitIndex: .zero, appliedIndex: .zero, lastIndex: .zero, revision: Revision(1), epoch: Epoch(1),
-            clusterClock: 0, stateHash: 0, nodesCount: 0, waitingRequests: 0, agreement: .agreed, comparedIndex: .zero)
+            clusterClock: 0, stateHash: 0, nodesCount: 0, waitingRequests: 0, featureLevel: ModelLimits.featureLevel,
+            agreement: .agreed, comparedIndex: .zero)
         let address = try SocketAddress.resolve(HostAndPort(host: "127.0.0.1", port: 0))[0]
         let environment = Gateway.Environment(nanoseconds: { 0 }, randomBytes: SystemRandom.bytes)
         gateway = Gateway(member: MemberView(status: status), environment: environment, now: 0)

@@ -1,3 +1,4 @@
+import ConcordModel
 import ConcordDrivers
 import ConcordLinux
 import ConcordRaft
@@ -19,12 +20,12 @@ final class PeerPair {
     private var ready: [ReadyDescriptor] = []
 
     /// Each list holds the current secret, and optionally the previous one.
-    init(dialerSecrets: [String] = ["new"], acceptorSecrets: [String] = ["new"], levels: [UInt16] = [1, 1]) throws {
+    init(dialerSecrets: [String] = ["new"], acceptorSecrets: [String] = ["new"]) throws {
         let address = try SocketAddress.resolve(HostAndPort(host: "127.0.0.1", port: 0))[0]
         dialerPoller = try Poller()
         acceptorPoller = try Poller()
-        dialer = try PeerPair.network(1, dialerSecrets, dialerPoller, level: levels[0])
-        acceptor = try PeerPair.network(2, acceptorSecrets, acceptorPoller, level: levels[1])
+        dialer = try PeerPair.network(1, dialerSecrets, dialerPoller)
+        acceptor = try PeerPair.network(2, acceptorSecrets, acceptorPoller)
         listener = try ListeningSocket(address, name: "loopback")
         dialer.setTargets(["127.0.0.1:\(try listener.localPort())"], now: 0)
     }
@@ -33,19 +34,19 @@ final class PeerPair {
     func startRun(boot: UInt64, address: String) throws {
         earlier = dialer
         dialerPoller = try Poller()
-        dialer = try PeerPair.network(1, ["new"], dialerPoller, level: 1)
+        dialer = try PeerPair.network(1, ["new"], dialerPoller)
         dialer.credentials.identity.boot = boot
         dialer.credentials.identity.peerAddress = address
         dialer.setTargets(["127.0.0.1:\(try listener.localPort())"], now: 0)
         acceptor.events = []
     }
 
-    private static func network(_ id: UInt128, _ secrets: [String], _ poller: Poller, level: UInt16) throws
+    private static func network(_ id: UInt128, _ secrets: [String], _ poller: Poller) throws
         -> PeerNetwork
     {
         let identity = PeerIdentity(
             id: MemberID(id), name: "m\(id)", boot: 1, peerAddress: "m\(id):1", clientURL: "http://m",
-            featureLevel: level,
+            featureLevel: ModelLimits.featureLevel,
             build: "test", clusterID: nil)
         let keys = secrets.map { Array($0.utf8) }
         let credentials = PeerCredentials(

@@ -11,7 +11,7 @@ import ConcordState
 
 /// Three replicas in virtual time, each with a client port that serves etcd's protocol.
 final class EtcdHarness: ServedCluster {
-    init(level: UInt16 = 4, budgets: EtcdBudgets = EtcdBudgets()) {
+    init(level: UInt16 = ModelLimits.featureLevel, budgets: EtcdBudgets = EtcdBudgets()) {
         super.init(level: level) { $0.serveEtcd(budgets: budgets) }
     }
 

@@ -4,7 +4,7 @@ import ConcordState
 import Testing
 
 @Suite struct AgentRenewalTests {
-    private let harness = LeaseHarness(level: 5)
+    private let harness = LeaseHarness()
 
     private func attach(_ name: String) throws -> LeaseID {
         let machine = Machine(name: Array(name.utf8), address: Array("h".utf8), secret: 1, ttlMilliseconds: 10_000)

@@ -4,7 +4,7 @@ import Testing
 
 /// How the leader tells dead machines from a partition.
 @Suite struct EvidenceTests {
-    private var harness = HealthHarness(members: 1, level: 5)
+    private var harness = HealthHarness(members: 1)
 
     private var healths: [InstanceHealth?] {
         (0..<4).map { harness.cluster.state.health(of: HealthHarness.instance($0)) }
@@ -65,6 +65,16 @@ import Testing
         silence(0, for: 5000)
         silence(0, 1, for: 5000)
         #expect(gone == [true, true, false])
+    }
+
+    @Test mutating func `the leader ends the grace of a partition after an hour`() {
+        probe(hosts: 2, fall: 1)
+        silence(0, 1, for: 3000)
+        harness.step(HealthLimits.panicGraceMilliseconds - 4000)
+        silence(0, 1, for: 100)
+        #expect(harness.cluster.state.servicesInPanicCount == 1)
+        silence(0, 1, for: 4000)
+        #expect(harness.cluster.state.servicesInPanicCount == 0)
     }
 
     @Test mutating func `nothing is removed when a partition outlasts the grace`() {
@@ -139,7 +149,7 @@ import Testing
     }
 
     @Test mutating func `a new leader goes on doubting`() {
-        harness = HealthHarness(members: 3, level: 5)
+        harness = HealthHarness(members: 3)
         startAgents()
         renew(seconds: 3)
         _ = harness.cluster.electAnother()

@@ -94,23 +94,4 @@ import Testing
         harness.pass(100)
         #expect(harness.rounds(String(repeating: "fpp", count: 5)) == String(repeating: "ffp", count: 5))
     }
-
-    @Test func `at feature level 4, remove_after counts only the time that a check is failing`() {
-        var harness = Harness.passingCheck(members: 1, fall: 1, removeAfter: 1500)
-        #expect(harness.rounds("uuuff") == "uuuff")
-        harness.pass(440)
-        #expect(harness.status == .failing)
-        harness.pass(100)
-        #expect(harness.health == nil)
-    }
-
-    @Test func `the leader ends the grace of an unreachable instance after an hour`() {
-        var harness = Harness.passingCheck(members: 1, fall: 1)
-        harness.round(Harness.silent)
-        harness.step(HealthLimits.panicGraceMilliseconds - 1000)
-        harness.pass(100)
-        #expect(harness.cluster.state.servicesInPanicCount == 1)
-        harness.pass(1000)
-        #expect(harness.cluster.state.servicesInPanicCount == 0)
-    }
 }

@@ -108,7 +108,7 @@ import Testing
 
     @Test func `a new leader that takes several turns to find its leases expires them all, and none early`() {
         let cluster = LeaseHarness.withJobs()
-        for _ in 0..<70 { _ = cluster.grant() }
+        for _ in 0..<70 { _ = cluster.grantAndRenew() }
         cluster.unreachable = [cluster.leader]
         let electedAfter = cluster.electAnother()
         cluster.pass(until: electedAfter + 1029)

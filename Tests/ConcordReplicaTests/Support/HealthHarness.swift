@@ -20,8 +20,8 @@ struct HealthHarness {
     var started: [(member: Int, probe: Probe, at: UInt64)] = []
     private var flights: [(member: Int, id: ProbeID, result: ProbeResult, dueAt: UInt64)] = []
 
-    init(members: Int = 3, level: UInt16 = 4) {
-        cluster = LeaseHarness(members: members, level: level)
+    init(members: Int = 3) {
+        cluster = LeaseHarness(members: members)
     }
 
     var now: UInt64 { cluster.now }

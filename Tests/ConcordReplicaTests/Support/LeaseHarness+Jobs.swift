@@ -6,7 +6,7 @@ import ConcordState
 extension LeaseHarness {
     /// A cluster whose `/big` has so many children that listing or deleting them takes a job.
     static func withJobs(members: Int = 3, snapshots: SnapshotSettings = SnapshotSettings()) -> LeaseHarness {
-        let cluster = LeaseHarness(members: members, level: 4, snapshots: snapshots, jobThreshold: 20)
+        let cluster = LeaseHarness(members: members, snapshots: snapshots, jobThreshold: 20)
         for number in 0..<30 { cluster.write(.putting("/big/\(number)")) }
         return cluster
     }

@@ -5,19 +5,19 @@ import ConcordReplica
 import ConcordScripted
 import ConcordState
 
-/// A cluster at the feature level that supports leases.
+/// A connected cluster that has a leader.
 final class LeaseHarness: MemberHarness {
-    /// When the latest lease was requested.
+    /// When the latest lease was requested, or its first renewal if that came with it.
     private(set) var grantedAt: UInt64 = 0
     private var requestsCount: UInt64 = 0
 
     init(
-        members count: Int = 3, level: UInt16 = 3, snapshots: SnapshotSettings = SnapshotSettings(),
+        members count: Int = 3, snapshots: SnapshotSettings = SnapshotSettings(),
         appliedCommandsPerTurn: Int = ReplicaLimits.appliedCommandsPerTurn, jobThreshold: Int? = nil
     ) {
         super.init(
             members: count, snapshots: snapshots, appliedCommandsPerTurn: appliedCommandsPerTurn,
-            levels: Dictionary(uniqueKeysWithValues: (1...count).map { ($0, level) }), jobThreshold: jobThreshold)
+            jobThreshold: jobThreshold)
         // Members know their dial targets only after their first turn.
         settle()
         connect()
@@ -68,6 +68,15 @@ final class LeaseHarness: MemberHarness {
         let request = request(.write(.lease(.grant(ttlMilliseconds: ttl)), .none), at: leader)
         pass(2)
         return LeaseID(outcome(request)?.revision.rawValue ?? 0)
+    }
+
+    /// Grants a lease and renews it once, so that it has no deadline in the log any more.
+    func grantAndRenew() -> LeaseID {
+        let lease = grant()
+        grantedAt = now
+        _ = keepAlive(lease, at: leader)
+        pass(2)
+        return lease
     }
 
     func keepAlive(_ lease: LeaseID, renews: Bool = true, at member: Int) -> UInt64 {

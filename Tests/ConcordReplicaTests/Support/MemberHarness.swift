@@ -22,7 +22,7 @@ class MemberHarness: ServedCluster {
         }
     }
 
-    /// Each member's highest supported feature level (default 1), by 1-based number. Takes effect on restart.
+    /// Each member's highest supported feature level (by default the latest), by 1-based number. Takes effect on restart.
     var levels: [Int: UInt16]
     /// Each member's peer address (default `mN:1`), by 0-based position. Takes effect on restart.
     var addresses: [Int: String] = [:]
@@ -65,7 +65,8 @@ class MemberHarness: ServedCluster {
         var start = ReplicaStart(
             record: record, hardState: HardState(term: .zero, votedFor: nil), entries: [], listed: [],
             joins: record.clusterID == nil, clientURL: "http://\(record.name)", build: "test",
-            featureLevel: levels[count + 1] ?? 1, raft: RaftSettings(), seed: UInt64(count + 1), now: now)
+            featureLevel: levels[count + 1] ?? ModelLimits.featureLevel, raft: RaftSettings(), seed: UInt64(count + 1),
+            now: now)
         configure(&start)
         scripted.add(ScriptedMember(start))
     }
@@ -151,7 +152,7 @@ class MemberHarness: ServedCluster {
             try self[member].restart(now: now) { start in
                 if isEvicted { start.evictEntries() }
                 start.peerAddress = addresses[member]
-                start.featureLevel = levels[member + 1] ?? 1
+                start.featureLevel = levels[member + 1] ?? ModelLimits.featureLevel
                 start.advertisedFeatureLevel = start.featureLevel
             }
         }

@@ -13,9 +13,9 @@ final class SiteCluster: ServedCluster {
     private var travelling: [(until: UInt64, sent: ScriptedCluster.Sent)] = []
 
     /// The first member leads.
-    init(places: [Int], level: UInt16 = ModelLimits.featureLevel) {
+    init(places: [Int]) {
         self.places = places
-        super.init(count: places.count, level: level) { _ in }
+        super.init(count: places.count) { _ in }
         scripted.send(.transferLeadership(to: members[0].name), to: members[0])
         settle()
         scripted.filter = { [unowned self] sent in

@@ -5,7 +5,7 @@ import ConcordScripted
 import Testing
 
 @Suite struct FullLinkTests {
-    private let cluster = LeaseHarness(level: 5)
+    private let cluster = LeaseHarness()
     private let large = String(repeating: "x", count: 100_000)
 
     private var followers: [Int] { cluster.followers.sorted() }

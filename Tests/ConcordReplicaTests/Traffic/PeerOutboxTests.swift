@@ -24,7 +24,7 @@ import Testing
     }
 
     private static let heartbeat = raft(.heartbeat(.init(round: 1, clusterClock: 0)))
-    private var outbox = PeerOutbox(featureLevel: 6)
+    private var outbox = PeerOutbox()
     private var inbox = PeerInbox(messageBytesMax: 100_000)
 
     /// Returns the messages that arrive with the next parts.
@@ -56,14 +56,6 @@ import Testing
         #expect(outbox.backlog == [.question, .log])
         #expect(try carry(parts: 100) == [entry, resignation])
         #expect(outbox.backlog == [] && inbox.isEmpty)
-    }
-
-    @Test mutating func `below level 6 messages stay whole, and still overtake those that have not begun`() {
-        outbox = PeerOutbox(featureLevel: 5)
-        for message in [Self.append(bytes: 50_000), Self.heartbeat] { outbox.append(message) }
-        #expect(outbox.next(turnBytes: 1000) == .whole(Self.heartbeat))
-        #expect(outbox.next(turnBytes: 1000) == .whole(Self.append(bytes: 50_000)))
-        #expect(outbox.backlog == [.log])
     }
 
     @Test mutating func `a keep-alive is not repeated while it still waits`() throws {

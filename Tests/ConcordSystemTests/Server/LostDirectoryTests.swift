@@ -4,9 +4,8 @@ import Testing
 
 /// Data directories that are reverted, removed or restored too often, under real processes.
 @Suite(.serialized) struct LostDirectoryTests {
-    @Test(arguments: [[], ["--feature-level-max", "4"]])
-    func `a reverted member exits with its remedy, and does so at every start`(flags: [String]) throws {
-        let cluster = try ServerCluster(adding: flags)
+    @Test func `a reverted member exits with its remedy, and does so at every start`() throws {
+        let cluster = try ServerCluster()
         try cluster.waitUntilReady()
         let member = (try cluster.leader() + 1) % 3
         let (data, copy) = (cluster.dataPath(member), cluster.dataPath(member) + ".copy")

@@ -61,7 +61,7 @@ import Testing
     }
 
     @Test func `the feature level rises automatically once no member caps it`() async throws {
-        let cluster = try ServerCluster(adding: ["--feature-level-max", "1"])
+        let cluster = try ServerCluster(adding: ["--feature-level-max", "6"])
         try cluster.waitUntilReady()
         cluster.flags = []
         for index in 0..<2 {
@@ -71,8 +71,8 @@ import Testing
         }
         for index in 0..<3 {
             let version = try cluster.client(index).request("GET", "/v1/version").body
-            #expect(version.contains("\"cluster_feature_level\":1"), "the level rose in spite of the hold")
-            #expect(try document(cluster, index).contains("\"feature_level\":1"))
+            #expect(version.contains("\"cluster_feature_level\":6"), "the level rose in spite of the hold")
+            #expect(try document(cluster, index).contains("\"feature_level\":6"))
         }
         cluster.kill(2)
         try cluster.start(2)
@@ -80,20 +80,29 @@ import Testing
         for index in 0..<3 {
             try eventually("the level rises at \(index)", within: 30_000) {
                 let version = try cluster.client(index).request("GET", "/v1/version").body
-                return version.contains("\"cluster_feature_level\":6")
+                return version.contains("\"cluster_feature_level\":7")
             }
         }
         // The level never decreases: the cap only prevents future increases.
         cluster.kill(0)
-        try cluster.start(0, adding: ["--feature-level-max", "1"])
+        try cluster.start(0, adding: ["--feature-level-max", "6"])
         try cluster.waitUntilReady()
-        #expect(try cluster.client(0).request("GET", "/v1/version").body.contains("\"cluster_feature_level\":6"))
+        #expect(try cluster.client(0).request("GET", "/v1/version").body.contains("\"cluster_feature_level\":7"))
         let urls = cluster.slots.map { "http://127.0.0.1:\($0.clientPort)" }.joined(separator: ",")
         let status = await ToolRun.run(["--endpoints", urls, "status"], on: try SocketTransport())
-        #expect(status.output.contains(", feature level 6\n"))
+        #expect(status.output.contains(", feature level 7\n"))
         #expect(status.output.contains("BUILD") && status.output.contains("LEVEL"))
         let list = await ToolRun.run(["--endpoints", urls, "member", "list", "--json"], on: try SocketTransport())
-        #expect(list.json["feature_level"] as? Int == 6)
+        #expect(list.json["feature_level"] as? Int == 7)
+    }
+
+    @Test func `a cap below the floor is refused before the directory is touched`() throws {
+        let scratch = try ScratchDirectory()
+        let server = try ServerProcess(
+            ["serve", "--data", "\(scratch.path)/d", "--feature-level-max", "5"], in: scratch)
+        #expect(server.exitCode() == .exited(code: 2))
+        #expect(try server.log().contains("remove the cap from all members"))
+        #expect(try !Directory(scratch.path).list().contains("d"))
     }
 
     @Test func `a build that is too old for a cluster exits without asking to join`() throws {

@@ -8,10 +8,10 @@ import ConcordZooKeeper
 
 /// Three replicas in virtual time, each with a ZooKeeper front end.
 final class ZooKeeperHarness: ServedCluster {
-    init(level: UInt16 = 3, snapshots: SnapshotSettings = SnapshotSettings()) {
+    init(snapshots: SnapshotSettings = SnapshotSettings()) {
         var settings = ZooKeeperSettings()
         settings.sessionMilliseconds = 1000...40_000
-        super.init(level: level, snapshots: snapshots) { $0.add(ZooKeeperFrontEnd(settings: settings, $0.gateway)) }
+        super.init(snapshots: snapshots) { $0.add(ZooKeeperFrontEnd(settings: settings, $0.gateway)) }
     }
 
     var frontEnds: [ZooKeeperFrontEnd] { members.compactMap { $0.port.frontEnds[0] as? ZooKeeperFrontEnd } }

@@ -31,7 +31,8 @@ struct MemberFixture: ~Copyable {
             id: MemberID(1), name: "a", boot: 1, clusterID: ClusterID(1),
             raftStatus: RaftStatus(role: .leader, term: Term(1), leader: MemberID(1)), leaderClientURL: nil,
             commitIndex: .zero, appliedIndex: .zero, lastIndex: .zero, revision: .zero, epoch: Epoch(1),
-            clusterClock: 0, stateHash: 0, nodesCount: 0, waitingRequests: 0, agreement: .agreed, comparedIndex: .zero)
+            clusterClock: 0, stateHash: 0, nodesCount: 0, waitingRequests: 0, featureLevel: ModelLimits.featureLevel,
+            agreement: .agreed, comparedIndex: .zero)
         let environment = Gateway.Environment(
             nanoseconds: { [clock] in clock.milliseconds * 1_000_000 },
             randomBytes: { [UInt8](repeating: 7, count: $0) })

@@ -78,7 +78,7 @@ extension ConcordClient {
         if let body { request = .json(method, target, body) }
         if let header = fencingHeader { request.headers.append(header) }
         return try await executor.run(
-            RequestExecutor.Call(request: request, isWrite: true, needsNewerBuild: method == "PUT"))
+            RequestExecutor.Call(request: request, isWrite: true))
     }
 
     /// The header with the fencing tokens of all locks that the current task holds in this cluster.

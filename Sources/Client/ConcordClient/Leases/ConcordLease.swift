@@ -20,7 +20,7 @@ public final class ConcordLease: Sendable {
         isClosed.load(ordering: .acquiring) ? .zero : kept.remaining
     }
 
-    /// The id of the cluster that granted the lease; `nil` for a cluster of release 0.2.0. Fencing tokens of different
+    /// The id of the cluster that granted the lease. Fencing tokens of different
     /// clusters cannot be compared.
     public var cluster: String? { kept.cluster }
 

@@ -79,7 +79,7 @@ final class LeasePool: Sendable {
             // Count the TTL from before the first attempt, because a retry may return that attempt's grant.
             let sent = executor.environment.now()
             let reply = try await executor.run(
-                RequestExecutor.Call(request: request, isWrite: true, needsNewerBuild: true))
+                RequestExecutor.Call(request: request, isWrite: true))
             let document = try reply.decode(LeaseDocument.self)
             let lease = KeptLease(
                 id: document.lease, ttl: ttl, owner: owner, cluster: reply.cluster, sent: sent,

@@ -4,7 +4,7 @@ import Synchronization
 final class KnownCluster: Sendable {
     private let latest = Mutex<String?>(nil)
 
-    /// `nil` until a member has named its cluster, which members of release 0.2.0 never do.
+    /// `nil` until a member has named its cluster.
     var id: String? { latest.withLock { $0 } }
 
     func note(_ reply: TransportReply) {

@@ -10,8 +10,6 @@ struct RequestExecutor: Sendable {
         var takesTimeout = true
         /// The request is neither idempotent nor deduplicated, so it is retried only if it definitely had no effect.
         var happensOnce = false
-        /// Older builds lack this endpoint, so a 404 is retried in case a rolling upgrade is in progress.
-        var needsNewerBuild = false
         /// Whether to retry while the cluster's feature level is too low.
         var awaitsUpgrade = true
         /// The lease that the request names. By default, the request belongs to the innermost enclosing scope.
@@ -248,14 +246,6 @@ struct RequestExecutor: Sendable {
         }
         let problem = ReplyProblem(reply, isRead: call.request.method == "GET")
         progress.attemptFailure = problem.error.description
-        if call.needsNewerBuild, problem.error.code == .notFound {
-            progress.lastError = ConcordError(
-                .conflict, status: reply.status,
-                detail:
-                    "\(ring[progress.pace.member]) runs a build without this feature; retry once "
-                    + "every member is upgraded")
-            return .retry(after: backoff(&progress, atLeast: .zero, retriesSameMember: false))
-        }
         if problem.error.code == .clientExpired, let writeID = progress.writeID {
             return await renew(writeID, problem, &progress)
         }

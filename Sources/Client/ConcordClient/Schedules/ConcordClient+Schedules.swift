@@ -13,7 +13,7 @@ extension ConcordClient {
     ///     the period at the latest.
     /// - Returns: `nil`, without running `body`, if the period has had its run or the lock was not free in time.
     /// - Throws: any error thrown by `body`; `leaseExpired` if the lock was lost or the result could not be recorded;
-    ///   `conflict` if the clocks of this machine and the leader disagree, or the cluster is below feature level 5; or
+    ///   `conflict` if the clocks of this machine and the leader disagree; or
     ///   a common error. After an error with `outcomeUnknown`, the period may be used up although `body` has not run.
     @discardableResult
     public func withLock<Result>(
@@ -33,7 +33,7 @@ extension ConcordClient {
     ///   - time: a time in the period, in UTC, such as `2026-03-04` or `2026-03-04T07:00`.
     ///   - retries: whether runs that have failed or were lost do not count.
     /// - Returns: `nil`, without running `body`, if the lock was not free in time.
-    /// - Throws: `conflict` if the records do not allow the run, or the cluster is below feature level 6; or the errors
+    /// - Throws: `conflict` if the records do not allow the run; or the errors
     ///   of the call without `time`.
     @discardableResult
     public func withLock<Result>(
@@ -64,7 +64,7 @@ extension ConcordClient {
     ///   not free in time.
     /// - Throws: any error thrown by `body`; `invalidRequest` for a bad expression, zone or `time`; `leaseExpired` if the
     ///   lock was lost or the result could not be recorded; `conflict` if the clocks disagree, the records do not allow
-    ///   `time`, or the cluster is below feature level 6; or a common error.
+    ///   `time`; or a common error.
     @discardableResult
     public func withLock<Result>(
         _ path: String, on calendar: RunCalendar, for time: String? = nil, retries: Bool = false,

@@ -141,11 +141,6 @@ struct RunClaim {
                 let start = try await send(under: lease)
                 mayHaveStarted = false
                 return start
-            } catch  where error.code == .invalidRequest && error.detail.contains("unknown member") {
-                throw ConcordError(
-                    .conflict,
-                    detail: "the cluster runs a build without this feature; retry once every member is upgraded",
-                    path: path)
             } catch {
                 if error.outcomeUnknown {
                     mayHaveStarted = true
@@ -166,7 +161,7 @@ struct RunClaim {
         request.lease = lease?.id
         request.timeMilliseconds = executor.environment.wallMilliseconds()
         let call = RequestExecutor.Call(
-            request: .json("POST", target, JSONDocument.encode(request)), isWrite: true, needsNewerBuild: true,
+            request: .json("POST", target, JSONDocument.encode(request)), isWrite: true,
             lease: lease)
         var start = try await executor.run(call).decodeAfterWrite(RunStartDocument.self)
         start.conflict = start.conflict ?? answer?.conflict

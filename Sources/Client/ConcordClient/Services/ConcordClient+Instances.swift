@@ -7,8 +7,8 @@ extension ConcordClient {
     /// - Parameters:
     ///   - checks: up to eight, none of them local.
     ///   - removeAfter: the cluster removes the instance once a check has been `failing` for this long.
-    /// - Throws: `invalidRequest` if the members may not probe a target; `conflict` if a lease owns the instance, or the
-    ///   cluster is below feature level 4; `invalidArgument`; or a common error (see `ConcordClient`).
+    /// - Throws: `invalidRequest` if the members may not probe a target; `conflict` if a lease owns the instance;
+    ///   `invalidArgument`; or a common error (see `ConcordClient`).
     @discardableResult
     public func addInstance(
         _ instance: ServiceInstance, to service: String, checks: [ServiceCheck] = [], removeAfter: Duration? = nil
@@ -17,13 +17,12 @@ extension ConcordClient {
     }
 
     /// Removes a permanent instance.
-    /// - Throws: `notFound`; `conflict` if a lease owns the instance, or the cluster is below feature level 4; or a
-    ///   common error.
+    /// - Throws: `notFound`; `conflict` if a lease owns the instance; or a common error.
     public func removeInstance(_ id: String, from service: String) async throws(ConcordError) {
         var target = try RequestTarget(service: service, instance: id)
         target.add("lease", RegistrationRequest.noLease)
         let request = TransportRequest(method: "DELETE", target: target.text)
-        _ = try await executor.runNeedingChecks(RequestExecutor.Call(request: request, isWrite: true))
+        _ = try await executor.run(RequestExecutor.Call(request: request, isWrite: true))
     }
 
     /// Takes an instance out of the list, or puts it back. A leased instance drains until it has a new lease.
@@ -41,8 +40,7 @@ extension ConcordClient {
     /// - Parameters:
     ///   - status: any but `unreachable`.
     ///   - reason: its first 256 bytes are stored if the status changes.
-    /// - Throws: `notFound` if there is no such check; `conflict` if the members probe it, or the cluster is below
-    ///   feature level 4; or a common error.
+    /// - Throws: `notFound` if there is no such check; `conflict` if the members probe it; or a common error.
     public func report(
         _ status: HealthStatus, reason: String = "", check: String, instance id: String, of service: String
     ) async throws(ConcordError) {
@@ -52,7 +50,7 @@ extension ConcordClient {
         }
         let target = try RequestTarget(service: service, instance: id).text + "/checks/" + check
         let request = TransportRequest.json("PUT", target, CheckResult(status, reason: reason).body)
-        _ = try await executor.runNeedingChecks(RequestExecutor.Call(request: request, isWrite: true))
+        _ = try await executor.run(RequestExecutor.Call(request: request, isWrite: true))
     }
 
     /// Returns all instances of a service with their health, including those that `resolve` hides.
@@ -79,53 +77,20 @@ extension ConcordClient {
         document.removeAfter = removeAfter?.requestText
         let target = try RequestTarget(service: service, instance: instance.id).text
         let call = RequestExecutor.Call(request: .json("PUT", target, JSONDocument.encode(document)), isWrite: true)
-        return try await executor.runNeedingChecks(call).decode(InstanceDocument.self)
+        return try await executor.run(call).decode(InstanceDocument.self)
     }
 }
 
 extension RequestExecutor {
-    /// Runs a call that builds without health checks take for a malformed one, and says so if that is the cause.
-    func runNeedingChecks(_ call: Call) async throws(ConcordError) -> TransportReply {
-        do {
-            return try await run(call)
-        } catch {
-            guard error.code == .invalidRequest || error.code == .notFound else { throw error }
-            let request = TransportRequest(method: "GET", target: "/v1/version")
-            let reply = try? await run(Call(request: request, isWrite: false, takesTimeout: false))
-            guard let level = try? reply?.decode(VersionDocument.self).clusterFeatureLevel,
-                level < HealthLimits.featureLevel
-            else { throw error }
-            throw ConcordError(
-                .conflict, status: error.status,
-                detail: "health checks and permanent instances need feature level \(HealthLimits.featureLevel), but "
-                    + "the cluster is at \(level); retry once every member is upgraded")
-        }
-    }
-
     /// Reads a service's instances, whether they are listed or not.
     func allInstances(of service: String, tag: String? = nil, zone: String? = nil) async throws(ConcordError)
         -> ServiceDocument
     {
-        func read(_ flag: String?) async throws(ConcordError) -> ServiceDocument {
-            var target = try RequestTarget(service: service)
-            if let tag { target.add("tag", tag) }
-            if let zone { target.add("zone", zone) }
-            if let flag { target.add(flag) }
-            let request = TransportRequest(method: "GET", target: target.text)
-            return try await run(Call(request: request, isWrite: false)).decode(ServiceDocument.self)
-        }
-        do {
-            return try await read("all")
-        } catch {
-            guard error.code == .invalidRequest else { throw error }
-        }
-        // A build without `all` has no checks either, so it hides only the draining instances.
-        let active = try await read(nil).instances
-        var all = try await read("draining")
-        let draining = Set(all.instances.map(\.id))
-        all.instances += active.filter { !draining.contains($0.id) }
-        all.instances.sort { $0.id < $1.id }
-        for index in all.instances.indices { all.instances[index].listed = !all.instances[index].draining }
-        return all
+        var target = try RequestTarget(service: service)
+        if let tag { target.add("tag", tag) }
+        if let zone { target.add("zone", zone) }
+        target.add("all")
+        let request = TransportRequest(method: "GET", target: target.text)
+        return try await run(Call(request: request, isWrite: false)).decode(ServiceDocument.self)
     }
 }

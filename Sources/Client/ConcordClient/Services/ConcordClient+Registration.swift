@@ -24,7 +24,6 @@ extension ConcordClient {
     /// Keeps the instance registered while `body` runs, as the method without `checks` does, but listed only while its
     /// checks pass. Local checks start once the instance's port accepts connections, and the lease covers their silence.
     /// - Parameter checks: up to eight, of any kind.
-    /// - Throws: also `conflict` if there are checks and the cluster is below feature level 4.
     @discardableResult
     public func withRegistration<Result>(
         of instance: ServiceInstance, as service: String, checks: [ServiceCheck], ttl: Duration = .seconds(15),

@@ -214,9 +214,7 @@ final class Registrar: Sendable {
         // Under a new lease, a reported check starts afresh.
         let body = JSONDocument.encode(instance.request(lease: lease.id, checks: checks.map(localChecks.resumed)))
         let call = RequestExecutor.Call(request: .json("PUT", target, body), isWrite: false, lease: lease)
-        let reply =
-            if checks.isEmpty { try await executor.run(call) } else { try await executor.runNeedingChecks(call) }
-        let document = try reply.decode(InstanceDocument.self)
+        let document = try await executor.run(call).decode(InstanceDocument.self)
         // A drain may have overtaken the registration, and found nothing.
         if isDraining, !document.draining { await markDraining(lease) }
         return document.revision

@@ -83,7 +83,7 @@ extension ConcordClient {
         var request = request
         if let header = fencingHeader { request.headers.append(header) }
         return try await executor.run(
-            RequestExecutor.Call(request: request, isWrite: true, needsNewerBuild: request.method != "DELETE"))
+            RequestExecutor.Call(request: request, isWrite: true))
     }
 }
 

@@ -36,8 +36,8 @@ extension Operation {
         }
     }
 
-    /// The operation without what only informs people or names its agent. A cluster at a lower feature level gets this form instead, so a
-    /// retry must count as the same operation in either form. It must also whatever times the members have filled in.
+    /// The form that a retry record hashes. It lacks what may differ between two attempts: the description of the
+    /// process, the agent's claim, and the times that the members have filled in.
     package var essence: Operation {
         guard case .lease(.grant(let ttlMilliseconds, _)) = self else {
             if case .lock = self { return unstamped }

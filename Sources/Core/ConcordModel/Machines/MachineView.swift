@@ -37,8 +37,6 @@ package struct MachineView: Equatable, Sendable {
     package var members: [String] = []
     /// The instances that were registered through the agent.
     package var instances: [Instance] = []
-    /// Whether the cluster has `MachineLimits.ownersFeatureLevel`. Only then are the fields below sent, and `isSilent`.
-    package var hasOwners = false
     package var identity: MachineIdentity?
     package var departure: MachineDeparture?
 
@@ -67,7 +65,6 @@ package struct MachineView: Equatable, Sendable {
                 writer.write(optional: check.status) { $0.write($1.rawValue) }
             }
         }
-        guard hasOwners else { return writer.bytes }
         writer.write(departure?.rawValue ?? 0)
         writer.write(optional: identity) { $1.encode(into: &$0) }
         for instance in instances { writer.write(instance.isSilent) }
@@ -96,8 +93,6 @@ package struct MachineView: Equatable, Sendable {
             }
             instances.append(instance)
         }
-        guard reader.remaining > 0 else { return }
-        hasOwners = true
         let reason = try reader.readUInt8()
         departure = MachineDeparture(rawValue: reason)
         guard departure != nil || reason == 0 else { throw .invalid }

@@ -158,8 +158,7 @@ extension Replica {
     private mutating func needsProlonging(_ lease: LeaseID, _ terms: LeaseTerms?) -> Bool {
         guard !lease.isHidden, let terms, terms.isRenewable else { return false }
         let clock = raftPosition.clusterClock
-        return !terms.coversRenewal(at: clock, featureLevel: state.featureLevel)
-            && !leaseExpiry.isProlonged(lease, at: clock)
+        return !terms.coversRenewal(at: clock) && !leaseExpiry.isProlonged(lease, at: clock)
     }
 
     /// Logs that leases are renewed beyond their deadlines. Like an expiry, this needs no free disk space.

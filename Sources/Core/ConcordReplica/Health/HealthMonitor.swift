@@ -120,9 +120,7 @@ struct HealthMonitor: Sendable {
             guard let health = read(instance, from: state, now: now) else { continue }
             // A recovery comes first, because it saves the instance from removal.
             changes += rounds.changes(of: instance)
-            if !health.isGone, state.featureLevel >= HealthLimits.confirmationFeatureLevel,
-                rounds.confirms(instance) || silent.isConfirmed(instance)
-            {
+            if !health.isGone, rounds.confirms(instance) || silent.isConfirmed(instance) {
                 changes.append(HealthChange(instance, .confirm))
             }
             if health.removalDueAt ?? .max <= clock { changes.append(HealthChange(instance, .remove)) }

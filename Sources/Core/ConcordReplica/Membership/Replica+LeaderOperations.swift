@@ -89,18 +89,18 @@ extension Replica {
             + state.members.members.compactMap { member in
                 guard let reported = info(of: MemberID(member.id)) else { return nil }
                 if let known = member.info, known.hasSameContent(as: reported) { return nil }
-                let operation = Operation.memberInfo(MemberInfoOperation(member: member.id, info: reported))
-                return operation.featureLevel <= state.featureLevel ? operation : nil
+                return .memberInfo(MemberInfoOperation(member: member.id, info: reported))
             }
     }
 
-    /// Returns the highest feature level that all voters and learners support, if it exceeds the current level.
+    /// Returns the highest feature level that all voters and learners support, if it exceeds the current level. The
+    /// floor needs nobody's word, because a member that offers less cannot connect.
     private func dueFeatureLevel(_ configuration: Configuration) -> UInt16? {
         var level = start.advertisedFeatureLevel
         for member in configuration.members where waitsFor(member.id) {
-            guard let info = info(of: member.id) else { return nil }
-            level = min(level, info.featureLevel)
+            level = min(level, info(of: member.id)?.featureLevel ?? 0)
         }
+        level = max(level, ModelLimits.featureLevelFloor)
         return level > state.featureLevel ? level : nil
     }
 }

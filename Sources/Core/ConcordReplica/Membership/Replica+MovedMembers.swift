@@ -56,14 +56,9 @@ extension Replica {
 
     /// Reports members' new addresses to the leader. A member that restarts at a new address dials only the peers it
     /// knows. If the leader is not one of them, neither would find the other without this report.
-    ///
-    /// Below level 3, the leader's handshake must show that it knows the message. This runs at the end of a turn, so
-    /// that no handshake with a downgraded leader can come between the check and the send.
     mutating func reportMovedMembers() {
         guard now >= outage.nextReport, let leader = raftStatus.leader, leader != record.id else { return }
         outage.reported(now: now)
-        let sharedLevel = min(start.advertisedFeatureLevel, peers[leader]?.featureLevel ?? 0)
-        guard max(state.featureLevel, sharedLevel) >= ReplicaLimits.memberMetFeatureLevel else { return }
         for member in state.members.members where member.id != leader.rawValue {
             guard let peer = peers[MemberID(member.id)], peer.boot > member.info?.boot ?? 0,
                 peer.peerAddress != member.address

@@ -8,15 +8,10 @@ struct PositionReads: Sendable {
     var count: Int { asked.count }
     var requests: [RequestID] { asked.values.map(\.read.request) }
 
-    mutating func nextID() -> UInt64 {
-        lastID += 1
-        return lastID
-    }
-
     mutating func add(_ read: PendingRead, now: UInt64) -> UInt64 {
-        let id = nextID()
-        asked[id] = (now, read)
-        return id
+        lastID += 1
+        asked[lastID] = (now, read)
+        return lastID
     }
 
     mutating func remove(_ id: UInt64) -> PendingRead? { asked.removeValue(forKey: id)?.read }

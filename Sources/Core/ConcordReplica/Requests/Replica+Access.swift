@@ -90,7 +90,7 @@ extension Replica {
             }
             enqueueTransfer(to: target, request: request.id, deadline: deadline)
         // The leader checks a keep-alive.
-        case .keepAlive(let keepAlive): admit(keepAlive, of: request, deadline: deadline, isCurrent: isCurrent)
+        case .keepAlive(let keepAlive): admit(keepAlive, of: request, deadline: deadline)
         case .read, .poll, .watch, .cluster, .backup: preconditionFailure("a read was admitted as a write")
         }
     }
@@ -118,22 +118,13 @@ extension Replica {
         _ operation: Operation, _ retry: IdempotencyToken, _ tokens: [LockToken], of request: ReplicaRequest,
         deadline: UInt64, isCurrent: Bool
     ) {
-        var principal = state.loggedPrincipal(request.principal, of: operation, clock: accessClock)
-        let (isTooNew, isReport) = (lacksFeatureLevel(request.body), request.body.isReport)
+        let isReport = request.body.isReport
         // A report that repeats the status is not logged, so nothing checks it a second time.
-        if !isCurrent, isTooNew || isReport || isTooEarly(for: principal) {
-            return postpone(request, deadline: deadline)
-        }
+        if !isCurrent, isReport || lacksFeatureLevel(for: operation) { return postpone(request, deadline: deadline) }
         if isReport, takeRepeatedReport(request, deadline: deadline) { return }
-        if isTooEarly(for: principal) { principal = .anonymous }
         enqueue(
-            isTooNew ? operation.essence : operation, retry: retry, tokens: tokens, principal: principal.bytes,
-            request: request.id, deadline: deadline)
-    }
-
-    /// Principals stay out of the log below their feature level, but this member may not know the level yet.
-    @inline(__always) private func isTooEarly(for principal: Principal) -> Bool {
-        state.featureLevel < AccessLimits.featureLevel && !principal.bytes.isEmpty
+            operation, retry: retry, tokens: tokens, principal: request.principal.bytes, request: request.id,
+            deadline: deadline)
     }
 
     /// Admits a request again after a read barrier.
@@ -141,11 +132,7 @@ extension Replica {
         reads.append(pendingRead(request, deadline: deadline, .admission(request)))
     }
 
-    private mutating func admit(_ keepAlive: KeepAlive, of request: ReplicaRequest, deadline: UInt64, isCurrent: Bool) {
-        guard !lacksFeatureLevel(request.body) else {
-            if isCurrent { return reply(request.id, .outcome(unsupportedOutcome)) }
-            return postpone(request, deadline: deadline)
-        }
+    private mutating func admit(_ keepAlive: KeepAlive, of request: ReplicaRequest, deadline: UInt64) {
         var keepAlive = keepAlive
         keepAlive.principal = request.principal
         let isAgent =

@@ -22,14 +22,17 @@ extension Replica {
         var stepsTaken = 0
         var undecided: [PendingRead] = []
         let isAccessEnabled = state.isAccessEnabled
+        let mayLackLevel = state.featureLevel < ModelLimits.featureLevel
         answerable.reverseByMoving()
         while stepsTaken < ReplicaLimits.answerStepsPerTurn, !answerable.isEmpty {
             let read = answerable.removeLast()
             stepsTaken += stepsPerLookup
+            if mayLackLevel, awaitsFeatureLevel(read) {
+                undecided.append(read)
+                continue
+            }
             if isAccessEnabled, !authorize(read) { continue }
             switch read.question {
-            case .admission(let request) where awaitsFeatureLevel(request.body, deadline: read.deadline):
-                undecided.append(read)
             case .admission(let request):
                 admit(request, deadline: read.deadline, isCurrent: true)
                 // This turn has dispatched its writes already, so another must follow at once.

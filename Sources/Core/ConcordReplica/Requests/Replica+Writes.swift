@@ -35,7 +35,7 @@ extension Replica {
     }
 
     /// The refusal for a request that needs a higher feature level than the cluster's.
-    var unsupportedOutcome: Outcome {
+    private var unsupportedOutcome: Outcome {
         let refusal = Refusal(.featureLevelTooLow, number: UInt64(state.featureLevel))
         return Outcome(revision: state.revision, verdict: .refused(refusal))
     }

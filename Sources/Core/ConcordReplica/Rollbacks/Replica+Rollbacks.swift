@@ -10,11 +10,8 @@ struct RunDirectory: Sendable {
     let own: Run
     private let startedAt: UInt64
     private var peers: [MemberID: Run] = [:]
-    /// The peers that have told what they remember, or cannot.
+    /// The peers that have told what they remember.
     private var witnesses: Set<MemberID> = []
-    /// Whether to ask the leader how far this member's log reaches, in place of a peer's `Recollection`.
-    fileprivate(set) var wantsPosition = false
-    fileprivate var positionRequest: (id: UInt64, term: Term, at: UInt64)?
 
     init(boot: UInt64, seed: UInt64, now: UInt64) {
         var random = SeededRandom(seed: seed ^ boot << 32)
@@ -29,10 +26,9 @@ struct RunDirectory: Sendable {
 
     subscript(peer: MemberID) -> Run { peers[peer] ?? .none }
 
-    /// - Parameter run: `nil` for a peer that sends no recollections.
-    mutating func heard(_ peer: MemberID, _ run: Run?) {
+    mutating func heard(_ peer: MemberID, _ run: Run) {
         witnesses.insert(peer)
-        if let run, run.boot > self[peer].boot { peers[peer] = run }
+        if run.boot > self[peer].boot { peers[peer] = run }
     }
 
     /// Whether a member that may remember more has yet to say so, and has not had an election timeout for that.
@@ -42,15 +38,6 @@ struct RunDirectory: Sendable {
 }
 
 extension Replica {
-    mutating func sendRecollection(to peer: PeerIdentity) {
-        guard min(start.advertisedFeatureLevel, peer.featureLevel) >= ReplicaLimits.recollectionsFeatureLevel else {
-            runs.heard(peer.id, nil)
-            runs.wantsPosition = true
-            return
-        }
-        send(.recollection(recollection(of: peer.id)), to: peer.id)
-    }
-
     package func recollection(of peer: MemberID) -> Recollection {
         Recollection(sender: runs.own, receiver: runs[peer], promise: raft?.promise(of: peer) ?? DiskPromise())
     }
@@ -77,27 +64,6 @@ extension Replica {
             return runs.awaitsWitness(among: others, now: now, timeout: start.raft.electionTimeoutMilliseconds)
         default: return false
         }
-    }
-
-    // MARK: Below feature level 5
-
-    mutating func askOwnPosition() {
-        guard let leader = raftStatus.leader, leader != record.id else { return }
-        if let asked = runs.positionRequest, now < asked.at + ReplicaLimits.resendMilliseconds { return }
-        let id = positionReads.nextID()
-        runs.positionRequest = (id, raftStatus.term, now)
-        send(.positionsRequest(id: id), to: leader)
-    }
-
-    /// A position counts only in the term of its request, because a later leader may shorten the log.
-    mutating func checkOwnPosition(id: UInt64, _ positions: [MemberPosition], from leader: MemberID) {
-        guard let asked = runs.positionRequest, asked.id == id, asked.term == raftTerm,
-            let own = positions.first(where: { $0.id == record.id })
-        else { return }
-        runs.wantsPosition = false
-        runs.positionRequest = nil
-        guard raft?.keeps(DiskPromise(term: asked.term, matchIndex: own.matchIndex)) == false else { return }
-        haltAfterRollback(.brokenPromise(witness: leader))
     }
 
     // MARK: Leaving

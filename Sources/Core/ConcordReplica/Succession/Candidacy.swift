@@ -3,7 +3,6 @@ import ConcordRaft
 
 /// What a voter tells the others of how well it could lead. See docs/formats.md for the byte layout.
 package struct Candidacy: Equatable, Sendable {
-    package static let featureLevel: UInt16 = 6
 
     /// It is false while the member starts or stops, reaches no quorum, or has trouble with its disk or its state.
     package var isAble: Bool

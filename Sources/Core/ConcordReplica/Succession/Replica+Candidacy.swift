@@ -31,7 +31,7 @@ extension Replica {
     }
 
     mutating func sendCandidacy(to member: MemberID) {
-        guard let own = succession.own, !isObserver, sharedLevel(with: member) >= Candidacy.featureLevel else { return }
+        guard let own = succession.own, !isObserver else { return }
         send(.candidacy(own, sentAt: now), to: member)
     }
 

@@ -33,7 +33,7 @@ extension Replica {
         return ranked + rest
     }
 
-    /// Older builds send no candidacy.
+    /// A member that has sent no candidacy yet counts as fit.
     private func couldTakeOver(_ member: MemberID) -> Bool {
         raft?.keepsUp(member) == true && succession.candidates[member].map { $0.fitSince != nil } != false
     }

@@ -18,7 +18,6 @@ package struct PeerOutbox: Sendable {
         var isEmpty: Bool { messages.isEmpty && rest.isEmpty }
     }
 
-    private let sendsPieces: Bool
     private var lanes = [Lane](repeating: Lane(), count: PeerLane.allCases.count)
     /// The lane whose turn it is, and what it has sent in this turn.
     private var turn = (lane: 0, bytes: 0)
@@ -29,8 +28,7 @@ package struct PeerOutbox: Sendable {
     /// Roughly the size of all that waits. It is zero only if nothing does.
     package private(set) var bytes = 0
 
-    /// - Parameter featureLevel: the highest that both members offer.
-    package init(featureLevel: UInt16) { sendsPieces = featureLevel >= PeerPiece.featureLevel }
+    package init() {}
 
     package var isIdle: Bool { bytes == 0 && underWay == nil }
 
@@ -76,7 +74,7 @@ package struct PeerOutbox: Sendable {
             let count = message.estimatedBytes
             bytes -= count
             if let id = message.keepAliveID { lanes[lane].keepAlives.remove(id) }
-            guard sendsPieces, count > limit else { return (.whole(message), count) }
+            guard count > limit else { return (.whole(message), count) }
             lanes[lane].rest = message.encoded[...]
             bytes += lanes[lane].rest.count
         }

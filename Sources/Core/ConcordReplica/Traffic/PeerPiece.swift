@@ -2,8 +2,6 @@ package import ConcordBytes
 
 /// A part of an encoded message. See docs/formats.md, "Peer frames".
 package struct PeerPiece: Equatable, Sendable {
-    /// Both members must offer this level.
-    package static let featureLevel: UInt16 = 6
 
     package let lane: PeerLane
     package let isLast: Bool

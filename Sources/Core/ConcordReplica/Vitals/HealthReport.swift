@@ -34,7 +34,6 @@ package struct MemberFault: Equatable, Sendable {
 
 /// A member's present faults, and its links from its peers. See docs/formats.md for the byte layout.
 package struct HealthReport: Equatable, Sendable {
-    package static let featureLevel: UInt16 = 6
     /// No time or duration in a report is larger, so sums of them cannot overflow. As a silence, it means "never heard".
     package static let millisecondsMax: UInt64 = 1 << 50
 

@@ -61,13 +61,13 @@ extension Replica {
     mutating func examined(_ examined: HealthReport) {
         var own = examined
         let others = peers.members.map(\.id).filter { $0 != record.id }
-        own.silences = others.filter(exchangesVitals).prefix(RaftLimits.membersMax).map { peer in
+        own.silences = others.prefix(RaftLimits.membersMax).map { peer in
             .init(of: peer, milliseconds: heardAt(peer).map { now - $0 } ?? HealthReport.millisecondsMax)
         }
         own.lostLeaders = healthReports.lostLeaders(now: now)
         healthReports.keep { [peers, id = record.id] in $0 == id || peers.isMember($0) }
         healthReports.record(own, of: record.id, now: now)
-        for peer in others where sharedLevel(with: peer) >= HealthReport.featureLevel { send(.health(own), to: peer) }
+        for peer in others { send(.health(own), to: peer) }
     }
 
     mutating func receive(_ report: HealthReport, from sender: MemberID) {

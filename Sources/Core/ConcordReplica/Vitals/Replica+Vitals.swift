@@ -19,8 +19,8 @@ package struct MemberCondition: Sendable {
     /// `nil` if it has sent none of late.
     package var vitals: Vitals?
     package var health: MemberHealth?
-    /// For how long nothing has come from it; `nil` if this member would not know.
-    package var silentMilliseconds: UInt64?
+    /// For how long nothing has come from it.
+    package var silentMilliseconds: UInt64
     /// For how long it has applied nothing, although it is behind.
     package var stuckMilliseconds: UInt64
 }
@@ -34,9 +34,7 @@ extension Replica {
         if isStateDiverged { own.flags.insert(.isDiverged) }
         vitals.keep { [peers, id = record.id] in $0 == id || peers.isMember($0) }
         vitals.record(own, of: record.id, now: now)
-        for member in peers.members where member.id != record.id && exchangesVitals(with: member.id) {
-            send(.vitals(own), to: member.id)
-        }
+        for member in peers.members where member.id != record.id { send(.vitals(own), to: member.id) }
         proposals.reconsider()
         haltIfObserverIsTooSmall(own)
         sendCandidacy()
@@ -47,19 +45,11 @@ extension Replica {
         if peers.isMember(sender) { vitals.record(reported, of: sender, now: now) }
     }
 
-    func exchangesVitals(with member: MemberID) -> Bool { sharedLevel(with: member) >= CapacityLimits.featureLevel }
-
-    func sharedLevel(with member: MemberID) -> UInt16 {
-        min(start.advertisedFeatureLevel, info(of: member)?.featureLevel ?? 0)
-    }
-
     package var memberConditions: [MemberCondition] {
         let progress = isLeader ? raft?.progress(now: now) ?? [] : []
         return peers.members.map { member in
             let (report, info) = (vitals[member.id], info(of: member.id))
-            let unheard =
-                exchangesVitals(with: member.id)
-                ? now - (heardAt(member.id) ?? peers.listedSince[member.id] ?? now) : nil
+            let unheard = now - (heardAt(member.id) ?? peers.listedSince[member.id] ?? now)
             let position = progress.first { $0.id == member.id }
             let silence = position?.silentMilliseconds ?? unheard
             // A disk that hangs may hold up the vitals too.
@@ -81,7 +71,7 @@ extension Replica {
     /// Returns the room to log, if it has changed or if the history has yet to shrink to it. Each command evicts only a
     /// part of the history, and an idle cluster has no other commands.
     func dueRoom(_ configuration: Configuration) -> Room? {
-        guard state.featureLevel >= CapacityLimits.featureLevel, vitals[record.id] != nil else { return nil }
+        guard vitals[record.id] != nil else { return nil }
         let (logged, voters) = (state.room, configuration.members.filter { $0.role.votes })
         let known = voters.compactMap { vitals.current(of: $0.id, now: now) }
         // A voter that is away may be the smallest, and must be able to come back.

@@ -85,13 +85,6 @@ extension StateMachine {
 
     @inline(__always) var hasStrictRights: Bool { featureLevel >= ModelLimits.strictRightsFeatureLevel }
 
-    /// Returns the caller to log with an admitted operation. Below the feature level of strict rights, `apply` would
-    /// take a certificate without a binding for etcd's user of that name.
-    package func loggedPrincipal(_ principal: Principal, of operation: Operation, clock: UInt64) -> Principal {
-        guard !hasStrictRights, principal.kind == .certificate, !operation.isEtcd else { return principal }
-        return accessTable.identify(principal, clock: clock)?.isAnonymous == true ? .anonymous : principal
-    }
-
     // MARK: Operations
 
     /// A closure that used `self` would copy the whole state, so the frequent rules have none.

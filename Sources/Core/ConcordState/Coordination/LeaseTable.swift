@@ -43,10 +43,9 @@ package struct LeaseTerms: Sendable {
     package var deadline: UInt64 = 0
 
     /// Whether the state already keeps the promise that a renewal at this time of the cluster clock makes.
-    package func coversRenewal(at clock: UInt64, featureLevel: UInt16) -> Bool {
+    package func coversRenewal(at clock: UInt64) -> Bool {
         guard ttlMilliseconds > ModelLimits.shortLeaseMillisecondsMax else { return deadline == 0 }
-        return featureLevel < ModelLimits.leaseDeadlinesFeatureLevel
-            || deadline >= clock + LeaseOperation.lifetime(ofTTL: ttlMilliseconds)
+        return deadline >= clock + LeaseOperation.lifetime(ofTTL: ttlMilliseconds)
     }
 }
 

@@ -81,7 +81,6 @@ extension StateMachine {
         guard let stored = machine(named: name) else { return nil }
         var view = MachineView(cluster: 0, secret: stored.machine.secret, lease: stored.lease)
         view.address = String(decoding: stored.machine.address, as: UTF8.self)
-        view.hasOwners = hasOwners
         view.identity = stored.machine.identity
         view.departure = stored.departure
         view.members = members.members.compactMap(\.info?.clientURL)

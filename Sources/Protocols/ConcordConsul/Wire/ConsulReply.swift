@@ -128,12 +128,7 @@ extension ConsulReply {
         switch refusal.code {
         case .unauthenticated: self.init(.unauthenticated, of: principal)
         case .forbidden: self.init(403, "Permission denied")
-        case .featureLevelTooLow where refusal.number == UInt64(ConsulLimits.featureLevel):
-            self.init(500, "agents need feature level \(MachineLimits.featureLevel): upgrade all members first")
-        case .featureLevelTooLow where refusal.number == UInt64(MachineLimits.featureLevel):
-            self.init(500, "this needs feature level \(MachineLimits.ownersFeatureLevel): upgrade all members first")
-        case .featureLevelTooLow:
-            self.init(500, "Consul's API needs feature level \(ConsulLimits.featureLevel): upgrade all members first")
+        case .featureLevelTooLow: self.init(500, "this needs a higher feature level: upgrade all members first")
         case .tooLarge: self.init(413, "nothing happened: the request is too large for \(limit)")
         case .limitExceeded where refusal.setting == nil && refusal.number == UInt64(HealthLimits.checksPerInstanceMax):
             self = .tooManyChecks

@@ -55,7 +55,6 @@ extension Endpoints {
         return try write(.lease(grant), .coordination(.grantedLease), .root, request, parameters)
     }
 
-    /// The process is a header and not a member of the body, so that members of earlier releases ignore it.
     private func process(of request: HTTPRequest) throws(Problem) -> [UInt8] {
         guard let text = request.headers.first("concord-process") else { return [] }
         guard request.headers.count("concord-process") == 1, text.count <= ModelLimits.leaseProcessBytesMax,

@@ -48,7 +48,7 @@ extension Endpoints {
         var machine = Machine(
             name: try machineName(of: request), address: try host(.address) ?? [],
             secret: caller.randomBytes.prefix(8).reduce(0) { $0 << 8 | UInt64($1) }, ttlMilliseconds: ttl)
-        var former = try host(.from)
+        let former = try host(.from)
         try EndpointLimits.check(documentOf: request, bytesMax: 2 * MachineLimits.metadataBytesMax)
         let document =
             request.body.isEmpty ? nil : try JSONDocument.decodeRequest(AttachmentRequest.self, from: request.body)
@@ -56,14 +56,8 @@ extension Endpoints {
         guard identity != nil || former == nil && metadata.isEmpty else {
             throw Problem(.invalidRequest, "from and metadata need id and boot")
         }
-        if localMember.status.featureLevel >= MachineLimits.ownersFeatureLevel {
-            machine.identity = identity
-            machine.metadata = metadata
-        } else {
-            // A member that has just started may not know the feature level yet.
-            if identity != nil, !caller.isAfterBarrier { return barrier(before: request, parameters) }
-            former = nil
-        }
+        machine.identity = identity
+        machine.metadata = metadata
         let reply = CoordinationReply.attachment(name: machine.name, datacenter: settings.datacenter)
         return submit(.attach(machine, former: former), reply, request, parameters)
     }

@@ -60,9 +60,6 @@ enum EntityTags: Equatable, Sendable {
 
 /// A node's entity tag: `17`, or `17-c20` for the JSON form of a node whose children changed after its last write.
 struct NodeTag: Equatable, Sendable {
-    /// Below this level only the short form is sent, because an older member would refuse the long one in `If-Match`.
-    static let childRevisionFeatureLevel: UInt16 = 3
-
     let revision: Revision
     let childRevision: Revision?
 

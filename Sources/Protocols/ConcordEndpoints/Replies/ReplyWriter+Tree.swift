@@ -143,15 +143,14 @@ extension ReplyWriter {
     func write(_ node: Node, for pending: PendingReply, into writer: inout ByteWriter) {
         guard case .node(let raw, let tags) = pending.kind else { return writeMismatch(into: &writer) }
         let tag = NodeTag(node, raw: raw)
-        let children = localMember.status.featureLevel >= NodeTag.childRevisionFeatureLevel ? tag.childRevision : nil
         if let tags, tags.contains(tag) {
             begin(304, into: &writer)
-            writeEntityTag(tag.revision, children: children, into: &writer)
+            writeEntityTag(tag.revision, children: tag.childRevision, into: &writer)
             writer.writeNoBody()
         } else if raw {
             writeRaw(node, into: &writer)
         } else {
-            write(document: node, status: 200, withValue: true, children: children, into: &writer)
+            write(document: node, status: 200, withValue: true, children: tag.childRevision, into: &writer)
         }
     }
 
@@ -243,7 +242,7 @@ extension ClusterDocument {
                 clientURL: member.clientURL, build: member.build, featureLevel: member.featureLevel,
                 matchIndex: member.matchNumber, lag: member.lag, silentMilliseconds: member.silentMilliseconds)
             if member.isObserver { document.observer = true }
-            if view.featureLevel >= MemberAssignments.featureLevel { document.priority = Int(member.priority) }
+            document.priority = Int(member.priority)
             return document
         }
         self.init(

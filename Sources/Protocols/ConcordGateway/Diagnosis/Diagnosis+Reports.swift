@@ -70,11 +70,7 @@ extension Diagnosis {
         // A witness hears it, or it would be down.
         if receiver.isOwn, sender.isSilent { return true }
         // A member that has just returned is still missing in the reports of the others.
-        let sendsNoReports = sender.featureLevel ?? .max < HealthReport.featureLevel || isBelowReports
-        guard sender.health?.isSettled ?? (sender.vitals != nil && sendsNoReports), receiver.health?.isSettled == true
-        else {
-            return false
-        }
+        guard sender.health?.isSettled == true, receiver.health?.isSettled == true else { return false }
         return receiver.silence(of: sender.name) ?? 0 >= DiagnosisLimits.linkSilenceMilliseconds
     }
 
@@ -105,24 +101,11 @@ extension Diagnosis {
                 "The event standing in the members' logs has each reason. Look for crashes, paused machines, slow disks "
                 + "and lossy links, or raise --election-timeout.")
     }
-
-    mutating func noteUnexamined() {
-        for member in members where member.health == nil && !member.isOwn && !isDown(member) {
-            guard member.featureLevel ?? .max < HealthReport.featureLevel || isBelowReports else { continue }
-            add(
-                "not_examined", .notice, subject: member.name,
-                "\(member.name) does not report its faults and links to \(status.name).",
-                advice: "That needs release 0.5.0 on both, without a lower --feature-level-max. Read its log meanwhile."
-            )
-        }
-    }
-
-    private var isBelowReports: Bool { members.first(where: \.isOwn)?.featureLevel ?? .max < HealthReport.featureLevel }
 }
 
 extension MemberCondition {
     /// A member that has left the consensus still sends its reports, which say why.
-    fileprivate var isSilent: Bool { health == nil && silentMilliseconds ?? 0 >= ReplicaLimits.vitalsValidMilliseconds }
+    fileprivate var isSilent: Bool { health == nil && silentMilliseconds >= ReplicaLimits.vitalsValidMilliseconds }
 
     fileprivate func silence(of peer: String) -> UInt64? { health?.silences.first { $0.peer == peer }?.milliseconds }
 }

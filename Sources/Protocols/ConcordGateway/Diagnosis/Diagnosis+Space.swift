@@ -30,20 +30,6 @@ extension Diagnosis {
         }
     }
 
-    /// From feature level 5 on, the members' memory limits the state, and a level cannot be lowered again.
-    mutating func checkRise(of name: String, _ vitals: Vitals) {
-        guard state.featureLevel < CapacityLimits.featureLevel, vitals.flags.contains(.hasMemoryLimit) else { return }
-        let needed = Room.bytes(holding: state.stateBytes, nodes: state.nodesCount) / 4 * 5
-        guard vitals.memoryRoom < needed else { return }
-        add(
-            "level_needs_memory", .warning, subject: name, reporter: name,
-            "From feature level \(CapacityLimits.featureLevel) on, the \(SizeText.text(vitals.memoryBytes)) of memory of "
-                + "\(name) limit the state, whose \(SizeText.text(state.stateBytes)) would fill it or nearly so.",
-            advice:
-                "Before the level rises, give it more than \(SizeText.text(Vitals.memory(forRoom: needed))), or delete data."
-        )
-    }
-
     private func heaviestUser(of pool: SharedPool?) -> String {
         guard let share = pool.flatMap(state.heaviestUser) else { return "" }
         let name = namesTokens ? "The token \(String(decoding: share.token, as: UTF8.self))" : "One token"

@@ -29,7 +29,6 @@ package struct Diagnosis {
         checkLinks()
         checkClocks()
         checkElections(lostLeadersCount: replica.lostLeadersCount)
-        noteUnexamined()
         checkVersions()
         checkSpace()
         checkAccess()
@@ -145,7 +144,8 @@ package struct Diagnosis {
 
     private mutating func check(_ member: MemberCondition) {
         let name = member.name
-        if let silence = member.silentMilliseconds, isDown(member) {
+        if isDown(member) {
+            let silence = member.silentMilliseconds
             let voters = members.filter(\.isVoter)
             let remedy =
                 2 * voters.count(where: { !isDown($0) }) > voters.count
@@ -174,7 +174,6 @@ package struct Diagnosis {
         }
         checkMachine(of: name, vitals)
         if member.isObserver { checkRoom(ofObserver: name, vitals) }
-        if member.isOwn { checkRise(of: name, vitals) }
         guard vitals.certificateExpiry > 0, case let expiry = vitals.certificateExpiry * 1000,
             expiry < wallMilliseconds + DiagnosisLimits.certificateNoticeMilliseconds
         else { return }

@@ -44,11 +44,12 @@ package struct MemberView: Sendable {
     package var awaitsFirstToken: Bool { requiresTokens && !access.isEnabled }
 
     /// A member is ready if the cluster is formed, its state has not diverged, it knows a leader, and it has applied the
-    /// first entry of that leader's term.
+    /// first entry of that leader's term and the feature level that clients wait for.
     private static func isReady(_ status: StatusView) -> Bool {
         if case .diverged = status.agreement { return false }
         return status.clusterNumber != nil && status.raftStatus.leader != nil
             && status.epoch.rawValue == status.raftStatus.term.rawValue
+            && status.featureLevel >= ModelLimits.featureLevelFloor
     }
 
     /// What the health routes of all protocols report. Requests are tried as soon as the member `isReady`.
@@ -61,6 +62,10 @@ package struct MemberView: Sendable {
         if status.clusterID == nil { return "the cluster is not formed yet: some listed members have not been reached" }
         if isDiverged { return "this member's state differs from the others' and is being replaced" }
         if !hasLeader { return "no leader is known" + (status.leaderlessReason.map { ": \($0)" } ?? "") }
+        if status.epoch.rawValue == status.raftStatus.term.rawValue {
+            return "the cluster is at feature level \(status.featureLevel), and this build serves from level "
+                + "\(ModelLimits.featureLevelFloor) on"
+        }
         return "the first entry of the leader's term is not applied here yet"
     }
 }

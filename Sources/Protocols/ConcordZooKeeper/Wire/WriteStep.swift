@@ -8,18 +8,15 @@ struct WriteStep {
     struct Context {
         let identities: [ACLIdentity]
         let containerDelayMilliseconds: UInt64
-        /// Whether the cluster has `ZNodeLimits.extensionsFeatureLevel`.
-        let hasExtensions: Bool
 
         /// Returns the steps of one request for the state machine, or one that fails if they exceed a limit.
         func resolve(_ sent: [WriteStep]) -> [ZNodeStep] {
-            let stepsMax = hasExtensions ? ZNodeLimits.stepsPerMultiMax : ModelLimits.stepsPerCommandMax
             var (steps, size) = ([ZNodeStep](), 0)
             steps.reserveCapacity(sent.count)
             for step in sent {
                 steps.append(step.resolved(in: self))
                 size += steps[steps.count - 1].bytesCount
-                guard size <= ZooKeeperLimits.stepsBytesMax, sent.count <= stepsMax else {
+                guard size <= ZooKeeperLimits.stepsBytesMax, sent.count <= ZNodeLimits.stepsPerMultiMax else {
                     return [.fail(.badArguments)]
                 }
             }
@@ -152,7 +149,6 @@ struct WriteStep {
             if entry.scheme?.elementsEqual("auth".utf8) == true {
                 for identity in context.identities where identity.scheme != .ip { add(identity) }
             } else if let scheme = ACLIdentity.Scheme(name: entry.scheme ?? []),
-                context.hasExtensions || scheme != .x509 && scheme != .sasl,
                 // Anyone could read a token from the ACL, if it stood in place of its digest.
                 !TokenText.occurs(in: entry.id)
             {

@@ -1,5 +1,6 @@
 package import ConcordBytes
 internal import ConcordLinux
+internal import ConcordModel
 package import ConcordRaft
 package import ConcordReplica
 
@@ -8,6 +9,8 @@ package enum HandshakeFailure: Error, Equatable, Sendable {
     /// The received bytes are not a valid handshake.
     case malformed
     case otherVersion(oldest: UInt16, newest: UInt16)
+    /// The peer offers a feature level below the floor.
+    case levelTooLow(UInt16)
     /// The peer is this member itself, or runs on a copy of its data directory.
     case ownID
     /// Another run of the same member still answers.
@@ -61,6 +64,7 @@ package struct Handshake: Sendable {
     private var secret: [UInt8]
     private let previousSecret: [UInt8]?
     private let expectedCluster: ClusterID?
+    private let levelFloor: UInt16
     private var stage = Stage.awaitingHello
     /// The identity in the peer's hello, which is unauthenticated until the handshake is established.
     private(set) var claimedIdentity: PeerIdentity?
@@ -71,15 +75,17 @@ package struct Handshake: Sendable {
     ///   - previousSecret: a second secret that an acceptor accepts. It answers with the one that the dialer used.
     ///   - nonce: fresh random bytes.
     ///   - expectedCluster: the only cluster this member may join if it has none yet; `nil` allows any.
+    ///   - levelFloor: the lowest feature level that the peer may offer.
     ///   - output: receives the hello immediately if `role` is `.dialer`.
     package init(
         role: PeerHello.Role, identity: PeerIdentity, secret: [UInt8], previousSecret: [UInt8]? = nil, nonce: [UInt8],
-        expectedCluster: ClusterID? = nil, output: inout ByteQueue
+        expectedCluster: ClusterID? = nil, levelFloor: UInt16 = ModelLimits.featureLevelFloor, output: inout ByteQueue
     ) {
         self.role = role
         self.secret = secret
         self.previousSecret = previousSecret
         self.expectedCluster = expectedCluster
+        self.levelFloor = levelFloor
         own = PeerHello(role: role, nonce: nonce, identity: identity)
         ownBytes = own.encoded()
         if role == .dialer { appendHello(to: &output) }
@@ -164,6 +170,7 @@ package struct Handshake: Sendable {
         }
         guard hello.identity.id != own.identity.id else { throw .ownID }
         guard hello.role != role, hello.nonce != own.nonce else { throw .malformed }
+        guard hello.identity.featureLevel >= levelFloor else { throw .levelTooLow(hello.identity.featureLevel) }
         return hello
     }
 
@@ -197,7 +204,7 @@ extension HandshakeFailure {
     fileprivate var refusal: HandshakeRefusal? {
         switch self {
         case .malformed: .malformed
-        case .otherVersion: .otherVersion
+        case .otherVersion, .levelTooLow: .otherVersion
         case .ownID, .secondRun: .ownID
         case .wrongSecret: .wrongSecret
         case .otherCluster, .refused, .notTLS, .tls: nil
@@ -209,6 +216,7 @@ extension HandshakeFailure {
         switch self {
         case .malformed: "malformed"
         case .otherVersion: "other_version"
+        case .levelTooLow: "level_too_low"
         case .ownID: "own_id"
         case .secondRun: "second_run"
         case .wrongSecret: "wrong_secret"
@@ -234,6 +242,9 @@ extension HandshakeFailure {
             "the peer speaks versions \(oldest) to \(newest) of the peer protocol, this build "
                 + "\(PeerHello.versions.lowerBound) to \(PeerHello.versions.upperBound): run builds of adjacent "
                 + "versions"
+        case .levelTooLow(let level):
+            "the peer offers feature level \(level), and this build needs \(ModelLimits.featureLevelFloor): restart the "
+                + "peer with this build or the release before it, and without a lower --feature-level-max"
         case .refused(.otherVersion):
             "the peer does not speak this build's version of the peer protocol: run builds of adjacent versions"
         case .secondRun:

@@ -43,12 +43,11 @@ package struct JoinPlace: Equatable, Sendable {
     }
 
     /// Says what to do about a member that has the joiner's name or address.
-    func advice(toReplace member: ClusterDocument.Member, in cluster: ClusterDocument) -> String {
+    func advice(toReplace member: ClusterDocument.Member) -> String {
         guard predecessor == nil else {
             return "run 'concord member remove \(member.id)', and start this one without --replace"
         }
-        let removal = "run 'concord member remove \(member.id)', and this one then joins by itself"
-        guard cluster.featureLevel ?? 1 >= MemberAssignments.featureLevel else { return removal }
-        return "start this one with --replace \(member.id), or \(removal)"
+        return "start this one with --replace \(member.id), or run 'concord member remove \(member.id)', and this one "
+            + "then joins by itself"
     }
 }

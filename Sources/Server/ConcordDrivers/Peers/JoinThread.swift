@@ -151,7 +151,7 @@ package final class JoinThread: Sendable {
                     complain(
                         target, "the name \(namesake.name) belongs to the member at \(namesake.peerAddress)",
                         advice:
-                            "if this one replaces it, \(request.place.advice(toReplace: namesake, in: cluster)); "
+                            "if this one replaces it, \(request.place.advice(toReplace: namesake)); "
                             + "otherwise start this one with another --name and an empty directory")
                 } else {
                     try requestJoin(target, cluster)
@@ -258,7 +258,7 @@ package final class JoinThread: Sendable {
                     return complain(
                         target, "the peer address \(occupant.peerAddress) belongs to member \(occupant.name)",
                         advice:
-                            "if that member has lost its data, \(request.place.advice(toReplace: occupant, in: cluster)); "
+                            "if that member has lost its data, \(request.place.advice(toReplace: occupant)); "
                             + "otherwise give this one another peer address")
                 }
                 throw SystemError(operation: "join by \(target)", text: reason(response))

@@ -22,7 +22,7 @@ final class OutboundPeerConnection {
     private var input = ByteQueue()
     /// The frames that are next. While the link keeps up, messages come here without passing through `outbox`.
     private var output = ByteQueue(keeping: ServerLimits.peerBufferBytesKept)
-    private(set) var outbox = PeerOutbox(featureLevel: 0)
+    private(set) var outbox = PeerOutbox()
     private var window = SendWindow()
     /// The socket's limit of unsent bytes; 0 until it is set.
     private var socketWindowBytes = 0
@@ -118,7 +118,6 @@ final class OutboundPeerConnection {
                 return .failed(error)
             }
             phase = .established(identity)
-            outbox = PeerOutbox(featureLevel: min(identity.featureLevel, credentials.identity.featureLevel))
             deadline = .max
             establishedAt = now
             handshake = nil

@@ -45,8 +45,7 @@ extension PeerNetwork {
             inbound.remove(other.token.key)
             return true
         }
-        let level = min(credentials.identity.featureLevel, peer.featureLevel)
-        if peer.boot <= known.boot, level >= ReplicaLimits.recollectionsFeatureLevel {
+        if peer.boot <= known.boot {
             // No run has the number 0, so the receiver cannot take this one for itself.
             let later = Recollection(sender: .none, receiver: Run(boot: known.boot, number: 0), promise: DiskPromise())
             _ = link.outbound?.queue(.recollection(later))

@@ -26,9 +26,10 @@ extension ServerFlags {
 
     static let memory = OptionalFlag(
         "memory", environment: "CONCORD_MEMORY",
-        ValueParser(placeholder: "SIZE", expectation: "a size of at least 128MiB, such as 2GiB, or off") {
-            $0.lowercased() == "off" ? 0 : ValueParser.size(in: (128 << 20)...(1 << 48)).parse($0)
-        },
+        ValueParser(
+            placeholder: "SIZE", expectation: "a size of at least 128MiB, such as 2GiB",
+            parse: ValueParser.size(in: (128 << 20)...(1 << 48)).parse
+        ).off(as: 0),
         help: "the memory that this member may use, to which the cluster fits its limits; by default, the limit of its "
             + "container or unit")
     static let ioThreads = Flag(

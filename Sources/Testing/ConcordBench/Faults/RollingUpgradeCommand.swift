@@ -152,7 +152,6 @@ private struct RollingUpgrade {
 
     // MARK: Feature level
 
-    /// Returns the cluster's feature level. Builds that report none are at level 1.
     private func level() async throws -> Int {
         let client = try cluster.client()
         defer { client.shutdown() }

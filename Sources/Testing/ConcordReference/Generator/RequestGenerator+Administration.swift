@@ -3,6 +3,10 @@ import ConcordBytes
 // Requests for tokens, roles, settings and members.
 
 extension RequestGenerator {
+    private static let settingsBeyondTree = [
+        "lease_ttl_min_ms", "service_panic_percent", "etcd_request_bytes_max", "etcd_txn_ops_max",
+    ]
+
     private func secret() -> String { String(random.next(), radix: 16).padded(to: 64) }
     private func roleName() -> String { pick(["r", "r", "s", "s", "anonymous", "admin"]) }
     private func tokenName() -> String { pick(["t", "t", "u", "u", Self.limitedToken, "admin"]) }
@@ -122,14 +126,14 @@ extension RequestGenerator {
             settings[name] = ClusterModel.defaultSettings[name].map { .number($0 + 1) }
         }
         if profile == .tree {
-            settings = settings.filter { ClusterModel.settingLevels[$0.key] == nil }
+            settings = settings.filter { !Self.settingsBeyondTree.contains($0.key) }
             // The model counts neither the registrants' instances nor the records that have expired.
             if conditions.hasRegistrants { settings["state_nodes_max"] = nil }
             if conditions.isLong {
                 settings = settings.filter { !["clients_max", "idempotency_keys_max"].contains($0.key) }
             }
             if settings.isEmpty { settings["value_bytes_max"] = .number(1 << 20) }
-        } else if profile == .besideGuests || conditions.hasOldMembers {
+        } else if profile == .besideGuests {
             settings = settings.filter { $0.key.hasPrefix("lease") || $0.key.hasPrefix("history") }
         }
         // The model checks the bytes of a quota after the size of the state, and ZooKeeper's two errors differ.

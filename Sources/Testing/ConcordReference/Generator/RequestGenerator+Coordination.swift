@@ -7,14 +7,13 @@ extension RequestGenerator {
             profile == .holders
             ? ["600ms", "1s", "1s", "1s", "3s"] : ["100ms", "300ms", "600ms", "1s", "1s", "2s", "2s", "24h"]
         request.document = ["ttl": pick(ttls)]
-        guard !conditions.hasOldMembers else { return request }
         request.add(header: "Concord-Process", maybe(30, pick(["host=db1&pid=42", "user=root&program=backup.sh"])))
         return request
     }
 
     func leaseRequest() -> APIRequest {
         var request: APIRequest
-        switch below(conditions.hasOldMembers ? 19 : 20) {
+        switch below(20) {
         case 0..<6: request = grant()
         case 6..<10: request = APIRequest("POST", "/v1/leases/{id}/keepalive", lease())
         case 10..<13:
@@ -67,7 +66,7 @@ extension RequestGenerator {
         switch below(20) {
         case 0..<9:
             request.method = "POST"
-            guard conditions.hasOldMembers || hasSteadyJobs || chance(55) else {
+            guard hasSteadyJobs || chance(55) else {
                 request.document = occurrenceRequest()
                 break
             }
@@ -76,7 +75,7 @@ extension RequestGenerator {
                 "lease": lease(), "period": pick(["1s", "1s", "1s", "2s", "1h"]),
                 "offset": maybe(20, pick(["0s", "300ms", "-500ms"])), "retry": maybe(60, chance(80)),
                 "time_ms": maybe(30, pick([1_700_000_000_000, 1_700_000_000_000, 1_700_000_070_000, 0])),
-                "for": conditions.hasOldMembers ? nil : maybe(20, "2023-11-14T22:13:\(20 + below(8))Z"),
+                "for": maybe(20, "2023-11-14T22:13:\(20 + below(8))Z"),
             ]
             if hasSteadyJobs { request.document = request.body.without("offset") + ["period": "1s"] }
         case 9..<15:

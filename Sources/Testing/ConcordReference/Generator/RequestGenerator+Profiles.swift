@@ -27,8 +27,6 @@ extension RequestGenerator {
     package struct Conditions {
         /// The simulation changes the members, which no request may disturb.
         package var changesMembers = false
-        /// The cluster may stay below the last feature level.
-        package var hasOldMembers = false
         /// The times in a member's history may be corrupt.
         package var hasBadMemory = false
         /// Others register instances, and set the threshold for a panic.
@@ -65,8 +63,8 @@ extension RequestGenerator {
                 family(usesTokens ? 5 : 1) { $0.accessRequest() }, family(2) { $0.clusterRequest() },
                 family(2) { $0.invalidRequest() }, ([7, 8].contains(seed % 10) ? 25 : 0, { $0.scheduleRequest() }),
                 (seed % 20 == 9 || hasTightQuotas ? 8 : 0, { $0.capacityRequest() }),
-                (seed % 10 == 4 && !conditions.hasOldMembers ? 25 : 0, { $0.undoRequest() }),
-                (seed % 10 == 6 && !conditions.hasOldMembers ? 30 : 0, { $0.agentRequest() }),
+                (seed % 10 == 4 ? 25 : 0, { $0.undoRequest() }),
+                (seed % 10 == 6 ? 30 : 0, { $0.agentRequest() }),
                 (seed % 20 == 11 ? 3 : 0, { $0.revisionRaise() }),
                 (seed % 10 == 2 ? 2 : 0, { $0.transactionThatReadsTooMuch() }),
             ]

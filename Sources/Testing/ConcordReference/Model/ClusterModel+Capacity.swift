@@ -41,7 +41,7 @@ extension ClusterModel {
     mutating func keepingIfNetEffectFits<Reply>(_ write: (inout ClusterModel) -> Reply?) -> Reply? {
         var changed = self
         changed.defersLimits = true
-        guard featureLevel >= 6, let reply = write(&changed),
+        guard let reply = write(&changed),
             changed.nodesCount <= max(nodesCount, setting("state_nodes_max")),
             quotas.allSatisfy({ changed.keysCount(in: $0) <= max(keysCount(in: $0), $1["keys"]?.number ?? .max) })
         else { return nil }

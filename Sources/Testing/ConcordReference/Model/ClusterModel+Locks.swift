@@ -62,7 +62,7 @@ extension ClusterModel {
         try checkSize(of: path, claim.value)
         try checkAlive(lease)
         guard var lock = locks.held[path] else {
-            locks.held[path] = Locks.Lock(holder: claim, token: nextRevision, grantedAt: grantTime, revision: 0)
+            locks.held[path] = Locks.Lock(holder: claim, token: nextRevision, grantedAt: wallMilliseconds, revision: 0)
             touch(lease)
             noteChange(ofLock: path)
             commit()
@@ -121,7 +121,7 @@ extension ClusterModel {
             }
             lock.holder = lock.queue.remove(at: next)
             lock.token = nextRevision
-            lock.grantedAt = grantTime
+            lock.grantedAt = wallMilliseconds
             touch(lock.holder.lease)
         }
         locks.held[path] = lock
@@ -135,8 +135,6 @@ extension ClusterModel {
         }
         if !draft.locks.isEmpty { commit() }
     }
-
-    private var grantTime: Int? { command?.featureLevel == 3 ? nil : wallMilliseconds }
 
     private func holder(of lock: Locks.Lock) -> JSON {
         let members: JSON = ["lease": lock.holder.lease.leaseText, "token": lock.token, "since_ms": lock.grantedAt]

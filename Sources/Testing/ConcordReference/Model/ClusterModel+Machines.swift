@@ -35,7 +35,6 @@ extension ClusterModel {
         case "POST /v1/machines/{name}":
             guard lease == nil || lease == machines[key]?.lease else { throw .problem("conflict") }
         default:
-            guard featureLevel >= 6 else { throw .problem("conflict", ["retryable": true]) }
             guard var machine = machines[key] else { throw .problem("not_found") }
             guard lease == nil || lease == machine.lease else { throw .problem("conflict") }
             if machine.departure != "left" { machine.departure = request["as"] ?? "left" }

@@ -100,7 +100,7 @@ struct ScheduledJob {
         return over.count / line.length - successes.count(where: over.contains) - (isSpared ? 1 : 0)
     }
 
-    mutating func makeRoom(foldsAttempts: Bool) {
+    mutating func makeRoom() {
         guard runs.count >= 20 else { return }
         let attempt = (0..<20).last { index in
             let run = runs[index]
@@ -108,9 +108,9 @@ struct ScheduledJob {
                 && runs[..<index].contains { ($0.periodStart, $0.occurrence) == (run.periodStart, run.occurrence) }
         }
         let earliestTime = runs.prefix(20).map(\.time).min()
-        if foldsAttempts, let attempt {
+        if let attempt {
             runs.remove(at: attempt)
-        } else if foldsAttempts, let earliest = (0..<20).last(where: { runs[$0].time == earliestTime }), earliest < 19 {
+        } else if let earliest = (0..<20).last(where: { runs[$0].time == earliestTime }), earliest < 19 {
             let time = runs.remove(at: earliest).time
             horizon = horizon.map { max($0, time) }
         } else if let known = horizon {
@@ -172,8 +172,7 @@ extension ClusterModel {
         guard body["cron"] == nil else { return try startOccurrence(request) }
         let line = ScheduledJob.Line(period: body["period"]?.string ?? "", offset: body["offset"]?.string ?? "0s")
         let (named, retries) = (ModelCalendar.time(body["for"]), body["retry"]?.isTrue == true)
-        let isWide = featureLevel < 6 || schedules[path]?.latestRun.map { $0.periodStart - $0.startedAt } ?? 0 > 45_000
-        let early = named == nil ? min(line.length / 10, isWide ? 60_000 : 45_000) : 0
+        let early = named == nil ? min(line.length / 10, 45_000) : 0
         func reply(_ outcome: String, at time: Int, _ start: Int, _ more: JSON = [:]) -> ModelReply {
             let times: JSON = ["time_ms": time, "period_start_ms": start, "period_end_ms": start + line.length]
             return ModelReply(outcome == "started" ? 201 : 200, times + ["path": path, "outcome": outcome] + more)
@@ -194,8 +193,7 @@ extension ClusterModel {
             else { throw .problem("conflict") }
             job.horizon = job.openedHorizon
         }
-        let isConflict = job.change(to: line, at: now) && featureLevel >= 6
-        if featureLevel < 6 { job = ScheduledJob(line: line, runs: job.runs) }
+        let isConflict = job.change(to: line, at: now)
         let conflict: JSON = ["conflict": isConflict ? true : nil]
         guard isDue || named != nil else {
             if schedules[path]?.line != line {
@@ -246,7 +244,7 @@ extension ClusterModel {
         run.isNamed = request.body["for"] != nil
         complete(&run)
         var job = job
-        job.makeRoom(foldsAttempts: featureLevel >= 6)
+        job.makeRoom()
         if !run.isMakeUp {
             job.inherited = nil
             job.reachedName = run.occurrence
@@ -276,9 +274,9 @@ extension ClusterModel {
     }
 
     private func missed(by path: String) -> JSON {
-        guard let job = schedules[path], let date = responseDate, job.line.cron == nil, job.previous == nil,
-            featureLevel >= 6
-        else { return .any }
+        guard let job = schedules[path], let date = responseDate, job.line.cron == nil, job.previous == nil else {
+            return .any
+        }
         let isRunning = currentRun(path).map { !$0.isMakeUp } ?? false
         return .within(
             job.missedCount(at: date, isRunning: isRunning)...job.missedCount(at: date + 999, isRunning: isRunning))

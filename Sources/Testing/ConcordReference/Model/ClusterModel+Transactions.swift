@@ -25,7 +25,7 @@ extension ClusterModel {
         if let last = results.lastIndex(where: { $0 != nil }) {
             keepNetEffect(since: original)
             // A node that was deleted and created again has kept its attributes.
-            guard featureLevel < 6 || keepsBudgets(since: original) else { throw .problem("no_space", ["index": last]) }
+            guard keepsBudgets(since: original) else { throw .problem("no_space", ["index": last]) }
             commit()
         }
         try checkSize(ofReadsIn: steps)

@@ -43,7 +43,7 @@ extension ClusterModel {
             reply.headers["concord-lease"] = (node.lease?.leaseText).orNull
             if node.value != nil { reply.headers["x-content-type-options"] = .string("nosniff") }
         }
-        reply.headers["etag"] = .string(featureLevel >= 3 ? tag : "\"\(node.revision)\"")
+        reply.headers["etag"] = .string(tag)
         return reply
     }
 

@@ -49,11 +49,6 @@ struct ClusterModel {
         "etcd_txn_ops_max": 128,
     ]
 
-    /// The feature levels of the settings that the first one lacks.
-    static let settingLevels = [
-        "lease_ttl_min_ms": 3, "service_panic_percent": 4, "etcd_request_bytes_max": 4, "etcd_txn_ops_max": 4,
-    ]
-
     init(_ archive: Archive) {
         self.archive = archive
         archive.revisions = [ModelRevision(nodes: nodes)]
@@ -87,9 +82,7 @@ struct ClusterModel {
 
     private mutating func route(_ request: APIRequest) throws(ModelReply) -> ModelReply {
         let family = request.template.split(separator: "/").prefix(2).last ?? ""
-        // What the feature level lacks is refused before the log, where tokens are checked.
-        let isTooNew = family == "machines" && featureLevel < 6
-        if !["kv", "guards"].contains(family), !isTooNew { try check(request.fencingTokens, needing: []) }
+        if !["kv", "guards"].contains(family) { try check(request.fencingTokens, needing: []) }
         return switch family {
         case "kv": request.method == "GET" || request.isHead ? try readTree(request) : try writeTree(request)
         case "txn": try transactByNetEffect(request)
@@ -113,8 +106,8 @@ struct ClusterModel {
         func some(_ members: JSON) -> ModelReply { ModelReply(200, JSON.including(members.members)) }
         switch request.route {
         case "GET /v1/cluster/settings":
-            let shown = settings.filter { Self.settingLevels[$0.key, default: 1] <= featureLevel }
-            return ModelReply(200, ["feature_level": featureLevel, "settings": JSON.object(shown.mapValues(\.json))])
+            return ModelReply(
+                200, ["feature_level": featureLevel, "settings": JSON.object(settings.mapValues(\.json))])
         case "PUT /v1/cluster/settings":
             let panic = setting("service_panic_percent")
             for (name, value) in request.body["settings"]?.members ?? [:] { settings[name] = value.number }
@@ -140,7 +133,7 @@ struct ClusterModel {
                 "revision": revision, "epoch": epoch, "nodes_count": nodesCount,
                 "state_nodes_max": setting("state_nodes_max"),
             ])
-        case "GET /v1/version": return some(["api": ["v1"], "feature_level": 6])
+        case "GET /v1/version": return some(["api": ["v1"], "feature_level": 7])
         case "GET /v1/doctor": return ModelReply(200, ["member": JSON.any, "findings": JSON.any, "members": JSON.any])
         case "GET /v1/activity": return ModelReply(200, ["callers": JSON.any, "prefixes": JSON.any])
         case "GET /livez": return ModelReply(200, ["status": "alive"])

@@ -8,7 +8,6 @@ struct Retries {
         var isAdministration = false
 
         init(of request: APIRequest, _ model: ClusterModel) {
-            guard model.featureLevel >= 6 else { return }
             if model.access.isEnabled { token = request.isLocal ? "" : model.caller(of: request)?.id }
             isAdministration = ["/v1/auth", "/v1/cluster", "/v1/quotas"].contains { request.template.hasPrefix($0) }
         }

@@ -62,10 +62,6 @@ struct EtcdUsers {
 
     func requireRoot(_ caller: Caller) throws { try require(caller) { $0.contains("root") || $0.contains("admin") } }
 
-    func requireSomeWrite(_ caller: Caller) throws {
-        try require(caller) { $0.flatMap(permissions).contains { $0.kind != 0 } }
-    }
-
     /// Even without ranges, the caller needs some permission.
     func require(_ caller: Caller, reads: [EtcdRange] = [], writes: [EtcdRange] = []) throws {
         try require(caller) { roles in

@@ -13,7 +13,7 @@ extension HTTPScenario {
         }
         func page(_ key: Int, bytes: Int, next: String = "") -> Reply {
             let figures = #""create_revision":\#(at),"revision":\#(at),"bytes":\#(bytes)"#
-            return .json(#"{"revision":\#(at),"feature_level":6,"keys":[{\#(keys[key]),\#(figures)}]\#(next)}"#)
+            return .json(#"{"revision":\#(at),"feature_level":7,"keys":[{\#(keys[key]),\#(figures)}]\#(next)}"#)
         }
         let written = Reply.json(#"{"revision":\#(at)}"#)
         try ask(undo(keys), written.logging("put consul:u/a", "put etcd:u/b", "put etcd:u/\u{FFFD}"))

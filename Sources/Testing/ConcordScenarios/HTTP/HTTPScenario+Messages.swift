@@ -58,7 +58,7 @@ extension HTTPScenario {
 
         static let alive = json(#"{"status":"alive"}"#)
         static let version = json(
-            #"{"api":["v1"],"build":"simulated","cluster_feature_level":6,"feature_level":6,"version":"simulated"}"#)
+            #"{"api":["v1"],"build":"simulated","cluster_feature_level":7,"feature_level":7,"version":"simulated"}"#)
         static let timedOut = problem(408, "timeout", "nothing happened")
         static let watching = Reply(body: .stream, headers: ["Content-Type": "application/x-ndjson"])
 

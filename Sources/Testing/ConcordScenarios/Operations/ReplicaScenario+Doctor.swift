@@ -234,16 +234,17 @@ extension ReplicaScenario {
     }
 
     private func followUpgrade() throws {
-        let site = try MeasuredCluster(3, seed: random.next()) { $0.advertisedFeatureLevel = 5 }
+        let site = try MeasuredCluster(3, seed: random.next()) {
+            $0.advertisedFeatureLevel = ModelLimits.featureLevelFloor
+        }
         func expectLines(_ lines: Set<String>) throws {
             try site.run(2500)
             try expect(try site.doctor(at: 2).lines, lines, "the findings at the member that is upgraded first")
         }
-        try expectLines(["level_held notice", "not_examined notice m0", "not_examined notice m1"])
+        try expectLines(["level_held notice"])
         for position in [2, 1, 0] {
             try site.restart(position) { ($0.build, $0.advertisedFeatureLevel) = ("later", $0.featureLevel) }
-            let old = (0..<position).map { "not_examined notice m\($0)" }
-            try expectLines(Set(old + (old.isEmpty ? [] : ["mixed_versions warning"])))
+            try expectLines(position == 0 ? [] : ["mixed_versions warning"])
         }
     }
 }

@@ -46,7 +46,7 @@ extension ReplicaScenario {
         case 0: try expect(cluster.send(renewal(lease), to: member), "answer")
         case 1:
             // A lease that was never renewed keeps its logged deadline under a new leader.
-            if leader.status.featureLevel >= ModelLimits.leaseDeadlinesFeatureLevel { spent = 300 }
+            spent = 300
             try makeLeader(member)
             leader = member
         default:

@@ -321,21 +321,17 @@ extension ReplicaScenario {
     }
 
     private func holdLevel() throws {
-        let (leader, followers) = try form { if $0.record.name == "m1" { $0.advertisedFeatureLevel = 2 } }
+        let floor = ModelLimits.featureLevelFloor
+        let (leader, followers) = try form { if $0.record.name == "m1" { $0.advertisedFeatureLevel = floor } }
         let (old, asked) = (cluster.members[1], random.draw(from: followers + [leader]))
-        try expect(asked.status.featureLevel, 2, "the level")
-        try expect(cluster.send(.write(.lease(.grant(ttlMilliseconds: 5000)), .none), to: asked), "featureLevelTooLow")
-        try expect(cluster.send(renewal(LeaseID(1)), to: asked), "featureLevelTooLow")
-        // Only a barrier shows that the level has not risen.
-        cluster.lose("barrier")
-        try expect(cluster.send(renewal(LeaseID(1)), to: followers[0], timeout: 100), "timeout", after: 100...150)
-        cluster.lose()
+        try expect(asked.status.featureLevel, floor, "the level")
+        try expect(cluster.send(renewal(try grant(at: asked)), to: asked), "answer")
         try old.restart(now: cluster.now) { $0.advertisedFeatureLevel = $0.featureLevel }
         cluster.connect(old)
         _ = try grant(at: try awaitLeader())
         try cluster.pass(100)
         try expect(old.status.featureLevel, ModelLimits.featureLevel, "the raised level")
-        try old.restart(now: cluster.now) { ($0.featureLevel, $0.advertisedFeatureLevel) = (2, 2) }
+        try old.restart(now: cluster.now) { ($0.featureLevel, $0.advertisedFeatureLevel) = (floor, floor) }
         cluster.connect(old)
         try expect("the halt", in: 0...2500) { old.halt == .buildTooOld(featureLevel: ModelLimits.featureLevel) }
         try write(at: try awaitLeader())

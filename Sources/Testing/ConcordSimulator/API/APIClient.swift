@@ -21,7 +21,6 @@ extension ClusterSimulation {
     func startAPIClients(_ profile: RequestGenerator.Profile) {
         var conditions = RequestGenerator.Conditions()
         conditions.changesMembers = plan.classes.contains(.membership)
-        conditions.hasOldMembers = plan.classes.contains(.upgrade)
         conditions.hasBadMemory = plan.classes.contains(.badMemory)
         conditions.hasRegistrants = plan.hasHealthChecks
         conditions.isLong = plan.isLong

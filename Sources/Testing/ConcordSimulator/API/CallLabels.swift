@@ -52,9 +52,8 @@ struct CallLabels {
     func calls(for command: Command) -> [APICall] {
         guard let origin = command.origin else { return [] }
         return labels[Process(member: origin.member, boot: origin.boot), default: []].filter { label in
-            // Below feature level 3, principals stay out of the log.
             guard label.retry == command.retry, label.tokens == command.tokens,
-                label.principal.bytes == command.principal || command.principal.isEmpty && command.featureLevel < 3
+                label.principal.bytes == command.principal
             else { return false }
             if case .service(.machine(.attach(let logged, let former))) = command.operation {
                 guard case .service(.machine(.attach(var asked, former))) = label.operation else { return false }

@@ -24,7 +24,7 @@ extension ClusterSimulation {
         if case .announce = message { sender.hasAnnounced = true }
         if case .forward = message { coverage.count(.changedByFollowers) }
         guard let member = target else { return }
-        guard sender.targets.contains(member.address) else { return excuseUnreportedMove(of: member, to: sender) }
+        guard sender.targets.contains(member.address) else { return }
         if endurance != nil { checkIsNoCopy(message, from: sender, to: member) }
         if !queue(message, from: sender, to: member) { transmit(message, from: sender, id, to: member) }
     }

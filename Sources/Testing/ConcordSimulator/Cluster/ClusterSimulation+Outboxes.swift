@@ -21,9 +21,8 @@ extension ClusterSimulation {
         if network[outboxFrom: from, to: to] == nil {
             let roomAt = network.time(ofRoomFrom: from, to: to, bufferBytes: plan.linkBufferBytes)
             guard roomAt > now || message.estimatedBytes > 2 * plan.pieceBytes else { return false }
-            let level = min(sender.identity?.featureLevel ?? 0, receiver.identity?.featureLevel ?? 0)
             network[outboxFrom: from, to: to] = SimulatedOutbox(
-                sender: own, receiver: peer, outbox: PeerOutbox(featureLevel: level))
+                sender: own, receiver: peer, outbox: PeerOutbox())
             scheduleRoom(from: sender, to: receiver, at: max(now, roomAt))
         }
         network[outboxFrom: from, to: to]?.outbox.append(message)

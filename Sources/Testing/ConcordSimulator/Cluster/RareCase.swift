@@ -12,8 +12,6 @@ package enum RareCase: String, CaseIterable, Sendable {
     case rivalGoneAfterHang = "a candidate whose disk had hung lost its rival"
     case delayedMessageAtHealing = "a slow link still carried a message when it was healed"
     case doctorBeyondLimit = "the doctor was asked on a connection beyond the limit"
-    case etcdBelowItsLevel = "etcd's clients never got their feature level"
-    case consulBelowItsLevel = "Consul's clients never got their feature level"
     case clientsAtStrandedMember = "clients could use a former member that cannot learn of its removal"
     case reconnectWhileDisksAreFull = "a member with waiting writes reconnected to a leader with a full disk"
     case diskFreedDuringPause = "a full disk was freed while the leader was paused"
@@ -62,8 +60,6 @@ extension ClusterSimulation {
     }
 
     func noteRareEnd() {
-        if !wire.hasFeatures, plan.kind == .etcd { coverage.met(.etcdBelowItsLevel) }
-        if !wire.hasFeatures, plan.kind == .consul { coverage.met(.consulBelowItsLevel) }
         if api?.history.calls.contains(where: \.asksDoctorBeyondLimit) == true { coverage.met(.doctorBeyondLimit) }
     }
 }

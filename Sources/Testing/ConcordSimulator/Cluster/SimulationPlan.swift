@@ -73,11 +73,6 @@ package struct SimulationPlan: Sendable {
     /// Whether the members measure their machines.
     var hasMachines: Bool { hasSites || kind == .tree && !isLong && seed % 8 == 3 }
 
-    /// The feature level that the clients need. Leases came with level 3.
-    var featureLevelMin: UInt16 {
-        kind.profile == .tree ? 1 : classes.contains(.upgrade) ? 3 : ModelLimits.featureLevel
-    }
-
     package init(seed: UInt64) {
         self.seed = seed
         hasSites = SeedKind(of: seed) == .sites

@@ -53,7 +53,7 @@ struct Endurance {
 extension ClusterSimulation {
     func startEndurance(_ plan: EndurancePlan) {
         endurance = Endurance(plan: plan)
-        if plan.holdsLevel { for member in members { member.build.featureLevelMax = 4 } }
+        if plan.holdsLevel { for member in members { member.build.featureLevelMax = ModelLimits.featureLevelFloor } }
         events.schedule(.endurance(.requests), at: 250_000)
         for number in 0..<EndurancePlan.stepsCount {
             events.schedule(.endurance(.step(number)), at: plan.time(ofStep: number))
@@ -193,9 +193,9 @@ extension ClusterSimulation {
         return true
     }
 
-    /// The peers have met the run that a reverted copy has forgotten, and can say so from feature level 5 on.
+    /// The peers have met the run that a reverted copy has forgotten.
     func checkEndurance() {
-        guard let endurance, endurance.plan.episode == .revertedCopy, !endurance.plan.holdsLevel,
+        guard let endurance, endurance.plan.episode == .revertedCopy,
             let victim = endurance.victim, victim.disk === endurance.copy, !victim.isLost
         else { return }
         problem("\(victim.name) goes on although its directory was rolled back")

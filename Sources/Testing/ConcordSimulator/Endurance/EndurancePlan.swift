@@ -31,7 +31,7 @@ struct EndurancePlan: Sendable {
     let entryDelayMicroseconds: UInt64?
     /// Whether the leadership moves before a reverted member starts.
     let movesLeader: Bool
-    /// Whether the operator holds the cluster at feature level 4.
+    /// Whether the operator holds the cluster at the last release's feature level.
     let holdsLevel: Bool
     /// The promise of docs/reference/specification.md: every request to a running member succeeds within this time.
     let promiseMicroseconds: UInt64

@@ -50,7 +50,7 @@ extension ClusterSimulation {
         var ids: [LeaseID: Int64] = [:]
         forEachCommittedCommand { committed, state in
             defer { floor = state.etcdFloor }
-            guard problems.isEmpty, committed.outcome.refusalCode != .featureLevelTooLow, !committed.outcome.replayed,
+            guard problems.isEmpty, !committed.outcome.replayed,
                 committed.outcome.refusalCode != .otherTerm, committed.outcome.refusalCode != .superseded
             else { return }
             switch committed.command.operation {

@@ -14,8 +14,8 @@ struct SimulatedBuild {
     /// The operator's cap on the cluster's feature level.
     var featureLevelMax: UInt16?
 
-    static func drawn(atLeast least: UInt16, _ random: inout SeededRandom) -> SimulatedBuild {
-        let levels = Array(least...ModelLimits.featureLevel)
+    static func drawn(_ random: inout SeededRandom) -> SimulatedBuild {
+        let levels = Array(ModelLimits.featureLevelFloor...ModelLimits.featureLevel)
         return SimulatedBuild(
             featureLevel: random.draw(from: levels),
             featureLevelMax: random.chance(percent: 20) ? random.draw(from: levels) : nil)
@@ -36,7 +36,7 @@ struct Upgrades {
 
 extension ClusterSimulation {
     func drawBuilds(_ random: inout SeededRandom) {
-        for member in members { member.build = .drawn(atLeast: plan.featureLevelMin, &random) }
+        for member in members { member.build = .drawn(&random) }
         upgrades.relocatedMember = Int(random.below(UInt64(plan.members)))
     }
 
@@ -51,28 +51,11 @@ extension ClusterSimulation {
         traceEvent("\(member.name) is at \(member.address) now")
     }
 
-    /// Connects a moved member to a healed leader that it does not know, if only old builds keep the leader from
-    /// learning its address: they neither send nor understand `memberMet`. This is a known issue in
-    /// docs/reference/specification.md. Ending the situation here spares every liveness check an exception of its own.
-    func excuseUnreportedMove(of moved: SimulatedMember, to leader: SimulatedMember) {
-        let level = ReplicaLimits.memberMetFeatureLevel
-        guard moved.moves > 0, let quorum = healing?.quorum, !moved.targets.contains(leader.address),
-            leader.running?.withReplica({ $0.isLeader && $0.state.featureLevel < level }) == true
-        else { return }
-        let healed = remainingMembers(quorum)
-        guard healed.contains(moved.position), healed.contains(leader.position) else { return }
-        func isOld(_ member: SimulatedMember) -> Bool { member.identity.map { $0.featureLevel < level } ?? false }
-        let witnesses = healed.map { members[$0] }.filter { moved.targets.contains($0.address) }
-        guard !witnesses.isEmpty, isOld(leader) || witnesses.allSatisfy(isOld) else { return }
-        traceEvent("old builds cannot report that \(moved.name) has moved, so it is told to dial \(leader.name)")
-        retarget(moved, moved.targets.sorted() + [leader.address])
-    }
-
     /// Kills the member. After a random delay it restarts with a different build, newer or older.
     func changeBuild(of member: SimulatedMember, _ random: inout SeededRandom) {
         coverage.count(.upgrades)
         let before = member.build.featureLevel
-        member.build = .drawn(atLeast: plan.featureLevelMin, &random)
+        member.build = .drawn(&random)
         // Prefer upgrades, so that the cluster's feature level rises.
         if random.chance(percent: 75) { member.build.supports(atLeast: before) }
         traceEvent("\(member.name) will restart with level \(member.build.featureLevel)")
@@ -121,7 +104,7 @@ extension ClusterSimulation {
             if entry.kind == .configuration { configuration = Configuration(payload: entry.payload) ?? configuration }
             for (_, raised) in raises.filter({ $0.index == entry.index }) {
                 if raised < level { problem("the feature level fell to \(raised) at \(entry.index.rawValue)") }
-                if level > ModelLimits.initialFeatureLevel { coverage.reached(.levelRaised) }
+                if level >= ModelLimits.featureLevelFloor { coverage.reached(.levelRaised) }
                 level = raised
                 let ids = configuration?.members.map(\.id) ?? []
                 for member in members where ids.contains(where: { $0 == member.knownID }) {

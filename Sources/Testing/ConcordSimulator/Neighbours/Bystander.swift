@@ -10,7 +10,7 @@ struct Bystander {
     func start() {
         holdLock()
         holdSessions()
-        if !neighbourhood.plan.holdsLevel { doChores() }
+        doChores()
         let (writer, locker) = (neighbourhood.client("calm"), neighbourhood.client("calm"))
         keep { again in
             let header = neighbourhood.retryHeader(ofClient: neighbourhood.random.chance(percent: 10))

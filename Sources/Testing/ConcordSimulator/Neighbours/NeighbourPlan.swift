@@ -10,7 +10,7 @@ struct NeighbourPlan: Sendable {
     private(set) var settings: [(name: String, value: Int)] = []
     let hasQuota: Bool
     let admitsFew: Bool
-    /// Whether the operator holds the cluster at feature level 5, where pools have no shares and messages no pieces.
+    /// Whether the operator holds the cluster at the last release's feature level.
     let holdsLevel: Bool
 
     /// Whether there is one habit at full strength, on the narrowest link, and all clients share a follower. Random
@@ -40,7 +40,7 @@ struct NeighbourPlan: Sendable {
             ("idempotency_keys_max", 400), ("idempotency_bytes_max", 200_000), ("clients_max", 100),
             ("state_bytes_max", 100_000), ("state_nodes_max", 200),
         ]
-        for pool in pools where random.chance(percent: 60) && !holdsLevel { settings.append(pool) }
+        for pool in pools where random.chance(percent: 60) { settings.append(pool) }
     }
 
     /// Keep-alives beside bulk writes slow one follower's log, which shows only as its lag adds up.
@@ -54,7 +54,7 @@ struct NeighbourPlan: Sendable {
     // These are the promises of docs/reference/specification.md, "Neighbours".
 
     /// Within this time, a renewal that is not logged succeeds.
-    var renewalMicroseconds: UInt64 { 1_000_000 + questionsMicroseconds + (holdsLevel ? 4 * valueMicroseconds : 0) }
+    var renewalMicroseconds: UInt64 { 1_000_000 + questionsMicroseconds }
 
     /// Within this time, any other small request does.
     var requestMicroseconds: UInt64 { renewalMicroseconds + 2 * valueMicroseconds }

@@ -26,7 +26,9 @@ final class Neighbourhood {
         self.plan = plan
         self.simulation = simulation
         random = SeededRandom(seed: simulation.plan.seed ^ 0x4E45_4947)
-        if plan.holdsLevel { for member in simulation.members { member.build.featureLevelMax = 5 } }
+        if plan.holdsLevel {
+            for member in simulation.members { member.build.featureLevelMax = ModelLimits.featureLevelFloor }
+        }
         after(1_200_000, setUp)
         after(plan.greedMicroseconds.lowerBound, beginGreed)
         after(plan.greedMicroseconds.upperBound, revoke)

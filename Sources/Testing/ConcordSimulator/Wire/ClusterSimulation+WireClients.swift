@@ -28,7 +28,7 @@ struct WireWorkload {
     /// The connections that neither side has closed.
     var links: [WireLink] = []
     var connectionsCount = 0
-    /// Whether the cluster has reached the feature level that the clients need.
+    /// Whether the clients may begin. Those of the tree do so at once, and the others when the cluster has served.
     var hasFeatures = false
     /// A follower that hears everything late, and gets half of all new connections, so that reads overlap there.
     var laggard: SimulatedMember?
@@ -255,7 +255,7 @@ extension ClusterSimulation {
             return
         }
         member.highestAppliedIndex = max(member.highestAppliedIndex, Int(applied.rawValue))
-        if level >= plan.featureLevelMin { wire.hasFeatures = true }
+        if plan.kind.profile == .tree || level >= ModelLimits.featureLevelFloor { wire.hasFeatures = true }
     }
 
     func noteClosedLinks(of member: SimulatedMember) {

@@ -23,9 +23,7 @@ struct Examination: Sendable {
         var visits = await visit(endpoints)
         if reachesOthers {
             let met = Set(visits.compactMap { $0.known?.name })
-            var urls = visits.flatMap { $0.own?.members ?? [] }.filter { !met.contains($0.name) }.map(\.clientURL)
-            // Older builds list no members.
-            if !visits.contains(where: { $0.known?.role == "leader" }) { urls += visits.map { $0.known?.leaderURL } }
+            let urls = visits.flatMap { $0.own?.members ?? [] }.filter { !met.contains($0.name) }.map(\.clientURL)
             visits += await visit(urls.compactMap(endpoint).filter { !endpoints.contains($0) })
         }
         // A member that is cut off takes the others for dead. One with a leader is believed, and the leader knows most.
@@ -34,15 +32,8 @@ struct Examination: Sendable {
         guard let best = ready.first(where: { $0.status.role == "leader" }) ?? ready.first ?? answers.first else {
             return nil
         }
-        // Release 0.3.0 has no such route.
-        if case .failure(let error) = best.visit.document, error.code != .notFound { throw error }
+        guard var report = try best.visit.document?.get() else { return nil }
         let peers = answers.filter { $0.status.clusterID ?? best.status.clusterID == best.status.clusterID }
-        let tooOld = DoctorFinding(
-            "mixed_versions", .warning, "\(best.status.name) runs \(best.status.build), which cannot be examined.",
-            advice: "Upgrade it: docs/guides/runbooks/upgrade.md. 'concord status' works meanwhile.")
-        var report =
-            best.visit.own ?? peers.lazy.filter(\.status.ready).compactMap(\.visit.own).first
-            ?? DoctorDocument(member: best.status.name, findings: [tooOld])
         for own in peers.compactMap(\.visit.own) where own.member != report.member { report.add(own) }
         for peer in peers {
             report.judge(peer.status, hasReported: peer.visit.own?.members != nil, peer.visit.readFailure)
@@ -162,8 +153,8 @@ extension DoctorDocument {
             findings.append(
                 DoctorFinding(
                     "not_examined", .notice, subject: name,
-                    "\(name), which runs \(status.build), has not told of its faults and links.",
-                    advice: "Read its log. Members tell of them from release 0.5.0 on."))
+                    "\(name) has not told of its faults and links.",
+                    advice: "Ask again, or read its log."))
         }
         guard let reason = status.ready ? readFailure?.detail : status.reason ?? "it is not ready",
             !has(["member_unready", "member_diverged"], about: name),

@@ -75,9 +75,7 @@ extension Tool {
         if case .history(let moment) = source, moment.isInFuture, !isJSON {
             note("that time is in the future, so it stands for the present; check its date and its zone")
         }
-        let reader = UndoReader(
-            client: client, rights: try await CallerRights(of: client), assumesOpen: parsed[ToolDeclaration.assumesOpen]
-        )
+        let reader = UndoReader(client: client, rights: try await CallerRights(of: client))
         let past: KeySet
         do throws(ConcordError) {
             past = try await source.keys(in: prefix, detail: .values, reader)
@@ -104,10 +102,8 @@ extension Tool {
             try await source.keys(in: own, detail: .first, reader)
         }
         let options = UndoPlan.Options(
-            keepsNew: parsed[ToolDeclaration.keepsNew], skipped: skipped, rights: reader.rights,
-            isPastWithoutACLs: source.isHistory && past.featureLevel == nil)
+            keepsNew: parsed[ToolDeclaration.keepsNew], skipped: skipped, rights: reader.rights)
         let plan = UndoPlan(from: present, to: past, options)
-        guard plan.hasOperation || prefix.scope == .kv else { throw UndoReader.needsUpgrade(prefix) }
         let (path, isRoot) = (prefix.argument, prefix.stored == [Key.separator])
         let hints = isRoot || plan.changes.isEmpty ? await otherSpaces(like: prefix, source, past.revision, reader) : []
         defer { for hint in hints where !isJSON { note(hint) } }
@@ -124,7 +120,7 @@ extension Tool {
         noteUnmatched(skipped, present, past)
         if !plan.changes.isEmpty {
             let (rooms, stepsMax) = try await reader.room(in: prefix)
-            var writer = UndoWriter(plan, in: prefix, stepsMax: stepsMax, client)
+            var writer = UndoWriter(plan, stepsMax: stepsMax, client)
             try writer.checkRoom(rooms)
             if !isDry {
                 try await writer.checkPermission()

@@ -50,8 +50,6 @@ extension ToolDeclaration {
             $0.utf8.split(separator: 0, omittingEmptySubsequences: false).map { String(decoding: $0, as: UTF8.self) }
         },
         help: "Leave this part as it is, such as a key that keeps changing. May be repeated.")
-    static let assumesOpen = Switch(
-        "assume-open", help: "With members of 0.4.0, which cannot tell a deleted node's ZooKeeper ACL: create it open.")
     static let onlyPreviews = Switch("dry-run", help: "List every change, and make none.")
     static let isConfirmed = Switch("yes", short: "y", help: "Do not ask. Without a terminal, this is required.")
 
@@ -66,7 +64,7 @@ extension ToolDeclaration {
             run it under 'concord lock'.
             """,
         arguments: [undoPrefix],
-        flags: [undoMoment, undoBackup, keepsNew, undoSkipped, assumesOpen, onlyPreviews, isConfirmed, fencingTokens],
+        flags: [undoMoment, undoBackup, keepsNew, undoSkipped, onlyPreviews, isConfirmed, fencingTokens],
         examples: [
             .init("undo /config --to 41", "Return to revision 41"),
             .init("undo /config --to 10m --dry-run", "List what differs from ten minutes ago"),

@@ -22,9 +22,7 @@ struct UndoPlan {
             case aboveEphemeral = "above_ephemeral"
             case blocked, skipped
             case aboveSkipped = "above_skipped"
-            case aclUnknown = "acl_unknown"
             case aclNeedsAdmin = "acl_needs_admin"
-            case aclNeedsUpgrade = "acl_needs_upgrade"
             case parentMissing = "parent_missing"
             case tooLarge = "too_large"
 
@@ -43,8 +41,6 @@ struct UndoPlan {
         var keepsNew: Bool
         var skipped: [KeyPrefix]
         var rights: CallerRights
-        /// Whether the past comes from members that cannot tell ACLs.
-        var isPastWithoutACLs: Bool
     }
 
     /// Parents are created before their children, and deleted after them.
@@ -52,17 +48,12 @@ struct UndoPlan {
     private(set) var omissions: [Omission] = []
     /// The same changes with those first that make room, so that a quota which holds the result holds each step too.
     private(set) var writes: [Change] = []
-    /// Below feature level 6, the parents whose sequence counters cannot be set although their children need it.
-    private(set) var renumbered: [(parent: Key, isForZooKeeper: Bool)] = []
     /// The nodes that had a restrictive ACL, and keep another one that they have got since.
     private(set) var keptACLs: [Key] = []
-    /// Whether the cluster has the operation for undo. Otherwise, transactions and imports do what they can.
-    let hasOperation: Bool
     private let options: Options
 
     init(from present: KeySet, to past: KeySet, _ options: Options) {
         self.options = options
-        hasOperation = present.featureLevel ?? 0 >= UndoLimits.featureLevel
         func isSkipped(_ key: Key) -> Bool { options.skipped.contains { $0.contains(key) } }
         let live = Set(present.keys.values.filter(\.isLeased).map(\.key))
         let aboveLive = Set(live.flatMap(\.ancestors))
@@ -99,14 +90,11 @@ struct UndoPlan {
                 changes.append(change)
             }
         }
-        if !hasOperation { fitCountersToImports(present, past) }
         let timed = keys.filter { past.keys[$0]?.contents.lifetime ?? present.keys[$0]?.contents.lifetime != nil }
         order(deletions, timed: Set(timed))
     }
 
-    var isPartial: Bool {
-        omissions.contains(where: \.reason.isFailure) || renumbered.contains(where: \.isForZooKeeper)
-    }
+    var isPartial: Bool { omissions.contains(where: \.reason.isFailure) }
 
     /// Returns `nil` if nothing differs.
     private func change(from now: KeyVersion?, to then: KeyVersion) -> Change? {
@@ -125,11 +113,11 @@ struct UndoPlan {
         let hasSameOwner = now.isLeased == then.isLeased || now.key.bytes.first == Key.consulMark
         let hasLostACL = isAnew && then.isACLUnknown && !now.isACLUnknown && now.contents.acl ?? .open == .open
         if contents == old, hasSameOwner, !hasLostACL {
-            guard next > 0, hasOperation, !now.isLeased else { return nil }
+            guard next > 0, !now.isLeased else { return nil }
             return Change(step: UndoStep(now.key, .advance, nextSequence: next), now: now, bytes: 0)
         }
         var before = now.contents
-        if now.isACLUnknown, !options.isPastWithoutACLs { before.acl = .open }
+        if now.isACLUnknown { before.acl = .open }
         var after = contents
         after.acl = contents.acl ?? before.acl
         let growth =
@@ -141,7 +129,7 @@ struct UndoPlan {
     private func keepsOtherACL(_ now: KeyVersion, _ then: KeyVersion) -> Bool {
         guard now.createRevision == then.createRevision, !now.isLeased, !now.isACLUnknown else { return false }
         let present = now.contents.acl ?? .open
-        if then.isACLUnknown { return !options.isPastWithoutACLs && present == .open }
+        if then.isACLUnknown { return present == .open }
         let past = then.contents.acl ?? .open
         return past != .open && past != present
     }
@@ -150,42 +138,9 @@ struct UndoPlan {
     private func obstacle(to change: Change, _ then: KeyVersion) -> Omission.Reason? {
         let step = change.step
         guard step.contents != nil else { return nil }
-        if then.isACLUnknown, change.now?.createRevision != then.createRevision {
-            return options.isPastWithoutACLs ? .aclUnknown : .aclNeedsAdmin
-        }
+        if then.isACLUnknown, change.now?.createRevision != then.createRevision { return .aclNeedsAdmin }
         if step.setsACL, !options.rights.allow(Right(.kv, .admin, step.key)) { return .aclNeedsAdmin }
-        // An import cannot be made to depend on a revision.
-        if step.setsACL, change.now != nil, !hasOperation { return .aclNeedsUpgrade }
         return Key.isFlat(step.key.bytes) && UndoWriter.size(of: step) > ToolLimits.undoStepBytes ? .tooLarge : nil
-    }
-
-    /// An import sets only ZooKeeper's counter, and only of a node that it creates. It would also start the countdown of
-    /// a container.
-    private mutating func fitCountersToImports(_ present: KeySet, _ past: KeySet) {
-        var numbers: [Key: (next: UInt64, isForZooKeeper: Bool)] = [:]
-        for key in changes.filter({ $0.now == nil }).map(\.step.key) {
-            let digits = key.name.reversed().prefix { (0x30...0x39).contains($0) }.count
-            guard digits >= 10, let parent = key.parent,
-                present.keys[parent]?.createRevision != past.keys[parent]?.createRevision
-            else { continue }
-            let number = UInt64(String(decoding: key.name.suffix(10), as: UTF8.self)) ?? 0
-            let known = numbers[parent] ?? (0, false)
-            numbers[parent] = (max(known.next, number + 1), known.isForZooKeeper || digits < 20)
-        }
-        for position in changes.indices {
-            let step = changes[position].step
-            changes[position].step.nextSequence = 0
-            let isOfZooKeeper = numbers[step.key]?.isForZooKeeper ?? (step.contents?.acl != nil)
-            guard isOfZooKeeper, changes[position].now == nil, step.contents?.lifetime?.kind != .container,
-                options.rights.allow(Right(.kv, .admin, step.key))
-            else { continue }
-            let next = max(step.nextSequence, numbers.removeValue(forKey: step.key)?.next ?? 0)
-            changes[position].step.nextSequence = min(next, ZNodeLimits.importedSequenceMax)
-            if next > 0, step.contents?.attributesBytes == 0 {
-                changes[position].bytes += Int64(ToolLimits.attributesBytes)
-            }
-        }
-        renumbered = numbers.sorted { $0.key < $1.key }.map { ($0.key, $0.value.isForZooKeeper) }
     }
 
     /// A container that is to stay keeps one of its children until the end, or the cluster would remove it.

@@ -13,8 +13,6 @@ struct KeySet: Sendable {
 
     var keys: [Key: KeyVersion] = [:]
     var revision: UInt64
-    /// The cluster's feature level; `nil` if a member without `/v1/undo` has answered, and for a backup.
-    var featureLevel: UInt16?
 
     mutating func insert(_ version: KeyVersion) { keys[version.key] = version }
 }
@@ -25,14 +23,9 @@ struct CallerRights: Sendable {
     private var rights: [Right]?
 
     init(of client: ConcordClient) async throws(ConcordError) {
-        do throws(ConcordError) {
-            let caller = try await client.accessRequest(IdentityDocument.self, "GET", "whoami")
-            guard caller.enabled, caller.kind != "local" else { return }
-            rights = caller.rights.compactMap { try? $0.right() }
-        } catch {
-            // The first releases have no tokens.
-            guard error.code == .notFound else { throw error }
-        }
+        let caller = try await client.accessRequest(IdentityDocument.self, "GET", "whoami")
+        guard caller.enabled, caller.kind != "local" else { return }
+        rights = caller.rights.compactMap { try? $0.right() }
     }
 
     func allow(_ right: Right) -> Bool { rights?.contains { $0.includes(right) } ?? true }
@@ -41,47 +34,16 @@ struct CallerRights: Sendable {
     func mayHaveRight(in scope: Right.Scope) -> Bool { rights?.contains { [scope, .auth].contains($0.scope) } ?? true }
 }
 
-/// Reads what `concord undo` compares, from members of any release.
+/// Reads what `concord undo` compares.
 struct UndoReader: Sendable {
     let client: ConcordClient
     let rights: CallerRights
-    /// Whether to take a node for open if its member cannot tell.
-    let assumesOpen: Bool
 
     /// - Parameter moment: `nil` for the present, whose pages may be of several revisions.
     func keys(in prefix: KeyPrefix, at moment: UndoMoment? = nil, detail: KeySet.Detail = .values)
         async throws(ConcordError) -> KeySet
     {
         if case .revision(0) = moment { return KeySet(revision: 0) }
-        do throws(ConcordError) {
-            return try await list(prefix, at: moment, detail: detail)
-        } catch {
-            guard error.code == .notFound else { throw error }
-        }
-        guard prefix.scope == .kv else { throw UndoReader.needsUpgrade(prefix) }
-        let path = prefix.argument
-        var revision: UInt64?
-        switch moment {
-        case .revision(let number): revision = number
-        case .time(let time): revision = try await client.revision(at: time, reading: path)
-        case nil: break
-        }
-        if revision == 0 { return KeySet(revision: 0) }
-        var tree = try await client.subtree(path, at: revision, detail: detail)
-        if assumesOpen { for key in tree.keys.keys { tree.keys[key]?.isACLUnknown = false } }
-        return tree
-    }
-
-    static func needsUpgrade(_ prefix: KeyPrefix) -> ConcordError {
-        ConcordError(
-            .conflict,
-            detail: "undoing changes of \(prefix.scope == .etcd ? "etcd" : "Consul")'s keys needs feature level "
-                + "\(UndoLimits.featureLevel); finish the upgrade of the members, and run the command again")
-    }
-
-    private func list(_ prefix: KeyPrefix, at moment: UndoMoment?, detail: KeySet.Detail) async throws(ConcordError)
-        -> KeySet
-    {
         var target = "/v1/undo?prefix=" + URLComponent.encoded(prefix.text)
         if detail != .names { target += detail == .first ? "&values&limit=1" : "&values" }
         if prefix.scope == .kv, rights.allow(Right(.kv, .admin, prefix.right.path)) { target += "&acls" }
@@ -94,7 +56,7 @@ struct UndoReader: Sendable {
         var found: KeySet?
         while true {
             let page = try await get(UndoPageDocument.self, target + query)
-            var keys = found.take() ?? KeySet(revision: page.revision, featureLevel: page.featureLevel)
+            var keys = found.take() ?? KeySet(revision: page.revision)
             for document in page.keys {
                 guard let version = document.version, prefix.contains(version.key) else {
                     throw ConcordError(.invalidReply, detail: "a member has listed a key that was not asked for")
@@ -140,17 +102,9 @@ struct UndoReader: Sendable {
             let room = try await get(UndoRoomDocument.self, "/v1/undo/room?prefix=" + URLComponent.encoded(prefix.text))
             return (room.rooms, max(1, Int(clamping: room.stepsMax)))
         } catch {
-            guard [.notFound, .forbidden, .unauthenticated].contains(error.code) else { throw error }
+            guard [.forbidden, .unauthenticated].contains(error.code) else { throw error }
+            return ([], ModelLimits.stepsPerCommandMax)
         }
-        let list = rights.allow(Right(.cluster, .read)) ? try? await get(QuotaListDocument.self, "/v1/quotas") : nil
-        let uses = (list?.quotas ?? []).compactMap { quota in
-            KeyPrefix(text: Array(quota.prefix.utf8)).map {
-                QuotaUse(
-                    Quota($0, bytesMax: quota.limits.bytes ?? 0, keysMax: quota.limits.keys ?? 0),
-                    bytes: quota.used?.bytes ?? 0, keys: quota.used?.keys ?? 0, writtenBytes: 0)
-            }
-        }
-        return (uses.map { UndoRoom($0) }, ModelLimits.stepsPerCommandMax)
     }
 
     private func get<Document: Decodable>(_ type: Document.Type, _ target: String) async throws(ConcordError)

@@ -45,10 +45,6 @@ struct UndoReport {
         {
             add("leave ", omissions) { "\(KeyPrefix.text(ofStored: $0.key.bytes)): \($0.text)" }
         }
-        add("warn  ", plan.renumbered) { parent, isForZooKeeper in
-            "\(parent.text): its sequence numbers start again\(isForZooKeeper ? ", so ZooKeeper's clients may get NodeExists" : ""); "
-                + "repeat the undo at feature level \(UndoLimits.featureLevel)"
-        }
         add("warn  ", plan.keptACLs) { key in
             "\(key.text): it keeps its present ZooKeeper ACL, which differs, and may let others read the old value"
         }
@@ -87,9 +83,7 @@ extension UndoPlan.Omission {
         case .blocked: owner.map { "\($0) holds it now" } ?? "an ephemeral node has taken its place or an ancestor's"
         case .skipped: "it is skipped"
         case .aboveSkipped: "a skipped node is below it"
-        case .aclUnknown: "this release of the members cannot tell its ZooKeeper ACL; use --from, or see --assume-open"
         case .aclNeedsAdmin: "it had a ZooKeeper ACL, and restoring that needs kv:admin on the path"
-        case .aclNeedsUpgrade: "it was made anew, and may lack its ZooKeeper ACL; delete it first"
         case .parentMissing: "its parent cannot come back"
         case .tooLarge: "its value is too large for one request"
         }
@@ -98,7 +92,7 @@ extension UndoPlan.Omission {
 
 extension UndoReport: Encodable {
     private enum CodingKeys: String, CodingKey {
-        case path, changes, left, renumbered, revision
+        case path, changes, left, revision
         case keptACLs = "kept_acls"
         case sourceRevision = "source_revision"
         case revisionBefore = "revision_before"
@@ -113,7 +107,6 @@ extension UndoReport: Encodable {
         try members.encode(
             plan.omissions.map { ["path": KeyPrefix.text(ofStored: $0.key.bytes), "reason": $0.reason.rawValue] },
             forKey: .left)
-        if !plan.renumbered.isEmpty { try members.encode(plan.renumbered.map(\.parent.text), forKey: .renumbered) }
         if !plan.keptACLs.isEmpty { try members.encode(plan.keptACLs.map(\.text), forKey: .keptACLs) }
         try members.encodeIfPresent(revision, forKey: .revision)
         try members.encodeIfPresent(revisionBefore, forKey: .revisionBefore)

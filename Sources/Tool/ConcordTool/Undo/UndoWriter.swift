@@ -2,7 +2,6 @@ import ConcordAPI
 import ConcordClient
 import ConcordCommandLine
 import ConcordModel
-import Foundation
 
 /// Carries out an `UndoPlan` in as few revisions as the limits allow. Each write holds only while its key is as the preview
 /// showed it.
@@ -10,19 +9,15 @@ struct UndoWriter {
     private typealias Batch = ArraySlice<UndoPlan.Change>
 
     private let client: ConcordClient
-    private let prefix: KeyPrefix
-    private let hasOperation: Bool
     private var remaining: Batch
     private var stepsMax: Int
     private var waitsCount = 0
     /// The revisions of its writes.
     private(set) var revisions: [UInt64] = []
 
-    init(_ plan: UndoPlan, in prefix: KeyPrefix, stepsMax: Int, _ client: ConcordClient) {
+    init(_ plan: UndoPlan, stepsMax: Int, _ client: ConcordClient) {
         self.client = client
-        self.prefix = prefix
         self.stepsMax = stepsMax
-        hasOperation = plan.hasOperation
         remaining = plan.writes[...]
     }
 
@@ -66,40 +61,8 @@ struct UndoWriter {
         var whole = self
         whole.stepsMax = ModelLimits.stepsPerCommandMax
         for steps in whole.batches(of: names[...]).map({ $0.map(\.step) }) {
-            if hasOperation {
-                _ = try await send(UndoOperation(steps, isCheck: true))
-            } else {
-                // Rights are checked for both branches, although this one never runs.
-                try await client.transaction(then: [], else: steps.map { .delete($0.key.text) })
-            }
+            _ = try await send(UndoOperation(steps, isCheck: true))
         }
-        for path in hasOperation ? [] : try await pathsUnderGuards() {
-            do throws(ConcordError) {
-                // Guards are checked before conditions, and no node has this revision.
-                try await client.transaction(then: [.delete(path, if: .revision((1 << 53) - 1))])
-            } catch {
-                guard error.code == .revisionMismatch || error.code == .notFound else { throw error }
-            }
-        }
-    }
-
-    /// Returns one changed path below each guard. The first change stands for the guards above the subtree.
-    private func pathsUnderGuards() async throws(ConcordError) -> [String] {
-        var guards: Set<[UInt8]> = []
-        do throws(ConcordError) {
-            guards = Set(try await client.guardRules(below: prefix.argument).map { Array($0.path.utf8) })
-        } catch {
-            // An older member cannot list them. It still enforces them.
-            guard error.code == .notFound else { throw error }
-        }
-        var paths = remaining.prefix(1).map(\.name)
-        paths += remaining.filter { prefix.contains($0.step.key) }.prefix(1).map(\.name)
-        for change in remaining where !guards.isEmpty {
-            let key = change.step.key.bytes
-            let ends = key.indices.filter { key[$0] == Key.separator } + [key.count]
-            if !ends.compactMap({ guards.remove(Array(key[..<$0])) }).isEmpty { paths.append(change.name) }
-        }
-        return paths
     }
 
     // MARK: Writes
@@ -113,7 +76,7 @@ struct UndoWriter {
             {
                 try await write(large: step)
             } else {
-                revisions.append(try await write(batch.map(\.step)))
+                revisions.append(try await send(UndoOperation(batch.map(\.step))))
             }
             remaining = remaining.dropFirst(batch.count)
             waitsCount = 0
@@ -145,7 +108,7 @@ struct UndoWriter {
         var rest = step
         if step.setsACL || step.nextSequence > 0 {
             rest.action = .put(contents)
-            rest.revision = Revision(try await write([rest]))
+            rest.revision = Revision(try await send(UndoOperation([rest])))
             revisions.append(rest.revision.rawValue)
             remaining[remaining.startIndex].step.revision = rest.revision
             remaining[remaining.startIndex].step.nextSequence = 0
@@ -158,36 +121,14 @@ struct UndoWriter {
         revisions.append(result.position.revision)
     }
 
-    private func write(_ steps: [UndoStep]) async throws(ConcordError) -> UInt64 {
-        if hasOperation { return try await send(UndoOperation(steps)) }
-        if steps.contains(where: needsImport) {
-            let nodes = steps.map { Array(TransactionElement(importing: ImportedNode($0)).json) }
-            let body = Array(#"{"nodes":["#.utf8) + nodes.joined(separator: ",".utf8) + "]}".utf8
-            return try await post(ImportDocument.self, "/v1/import", body).revision
-        }
-        let writes = steps.map { step -> TransactionStep in
-            guard let contents = step.contents else { return .delete(step.key.text, if: step.condition) }
-            return .put(step.key.text, contents.value.map { ConcordValue($0) }, if: step.condition)
-                .lifetime(contents.clientLifetime)
-        }
-        return try await client.transaction(then: writes).revision
-    }
-
     private func send(_ operation: UndoOperation) async throws(ConcordError) -> UInt64 {
-        try await post(UndoDocument.self, "/v1/undo", ParsedUndo.body(of: operation)).revision
-    }
-
-    private func post<Document: Decodable>(_ type: Document.Type, _ target: String, _ body: [UInt8])
-        async throws(ConcordError) -> Document
-    {
-        let headers = [(name: "Content-Type", value: "application/json")]
-        return try Tool.decode(
-            type, await client.send(TransportRequest(method: "POST", target: target, headers: headers, body: body)))
+        let request = TransportRequest(
+            method: "POST", target: "/v1/undo", headers: [(name: "Content-Type", value: "application/json")],
+            body: ParsedUndo.body(of: operation))
+        return try Tool.decode(UndoDocument.self, await client.send(request)).revision
     }
 
     // MARK: Batches
-
-    private func needsImport(_ step: UndoStep) -> Bool { !hasOperation && (step.setsACL || step.nextSequence > 0) }
 
     private func batches(of changes: Batch) -> [Batch] {
         var (rest, batches) = (changes, [Batch]())
@@ -201,10 +142,9 @@ struct UndoWriter {
     /// Returns at least one change.
     private func firstBatch(of changes: Batch) -> Batch {
         var bytes = 0
-        let isImport = changes.first.map { needsImport($0.step) }
         let fitting = changes.prefix(stepsMax).prefix { change in
             bytes += UndoWriter.size(of: change.step)
-            return bytes <= ToolLimits.undoBatchBytes && needsImport(change.step) == isImport
+            return bytes <= ToolLimits.undoBatchBytes
         }
         return fitting.isEmpty ? changes.prefix(1) : fitting
     }
@@ -227,16 +167,5 @@ extension KeyContents {
         guard let lifetime else { return .persistent }
         let time = Duration.milliseconds(lifetime.milliseconds)
         return lifetime.kind == .container ? .container(delay: time) : .ttl(time)
-    }
-}
-
-extension ImportedNode {
-    fileprivate init(_ step: UndoStep) {
-        self.init(key: step.key, value: step.contents?.value)
-        acl = step.contents?.acl ?? .open
-        lifetime = step.contents?.lifetime
-        nextSequence = step.nextSequence
-        createdAt = UInt64(max(0, Date.now.timeIntervalSince1970 * 1000))
-        modifiedAt = createdAt
     }
 }

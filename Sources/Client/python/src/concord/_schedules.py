@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 from . import _limits as limits
 from ._caller import Caller
 from ._cluster import Cluster, Reply, Request
-from ._errors import ConcordError, Conflict, Unavailable, closed
+from ._errors import ConcordError, Unavailable, closed
 from ._handles import Run
 from ._leases import KeptLease, while_alive
 from ._locks import Contender
@@ -171,9 +171,6 @@ class Job:
             except ConcordError as error:
                 contender.may_start_over = was_certain and not error.outcome_unknown
                 error.outcome_unknown = not contender.may_start_over
-                if self._is_calendar and error.code == "invalid_request" and "unknown member" in error.detail:
-                    detail = "a member's release has no calendars; upgrade all members"
-                    raise Conflict("conflict", detail, outcome_unknown=error.outcome_unknown) from None
                 has_time = now() < contender.deadline < math.inf and error.code != "conflict"
                 if not isinstance(error, Unavailable) or not (error.outcome_unknown or has_time):
                     raise

@@ -29,6 +29,15 @@ package struct ValueParser<Value: Sendable>: Sendable {
     }
 }
 
+extension ValueParser {
+    /// Returns a parser that also takes `off`, and gives this value for it.
+    package func off(as value: Value) -> ValueParser<Value> {
+        ValueParser(placeholder: placeholder, expectation: "\(expectation), or off") { [parse] text in
+            text.lowercased() == "off" ? value : parse(text)
+        }
+    }
+}
+
 extension ValueParser where Value == String {
     /// Any non-empty string.
     package static var text: ValueParser<String> {

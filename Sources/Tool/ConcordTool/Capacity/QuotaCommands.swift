@@ -1,22 +1,27 @@
 import ConcordAPI
 import ConcordClient
 import ConcordCommandLine
+import ConcordModel
 
 extension ToolDeclaration {
     static let quotaPrefix = Argument("PREFIX", .text.named("PREFIX"), help: keyPrefixHelp)
     static let quotaBytes = OptionalFlag(
-        "bytes", .size(in: 1...(1 << 50)), help: "The most bytes, as 'concord du' counts.")
-    static let quotaKeys = OptionalFlag("keys", .integer(in: 1...(1 << 50)), help: "The most keys.")
+        "bytes", ValueParser.size(in: 1...(1 << 50)).off(as: 0), help: "The most bytes, as 'concord du' counts.")
+    static let quotaKeys = OptionalFlag(
+        "keys", ValueParser.integer(in: 1...(1 << 50)).off(as: 0), help: "The most keys.")
     static let quotaWritten = OptionalFlag(
-        "written", .size(in: 1...(1 << 50)),
+        "written", ValueParser.size(in: 1...(1 << 50)).off(as: 0),
         help: "The most bytes written in a minute, which bounds its use of the history.")
 
     static let quota = CommandDeclaration(
         "quota", summary: "Limits what a prefix may hold, so that one program cannot starve the others.",
         subcommands: [
             CommandDeclaration(
-                "set", summary: "Replaces the quota of a prefix.",
-                discussion: "Quotas may be nested, and a write must keep all of them. Deleting always works.",
+                "set", summary: "Sets the limits that are named, and keeps the others.",
+                discussion: """
+                    Quotas may be nested, and a write must keep all of them. Deleting always works. The value 'off' \
+                    lifts one limit.
+                    """,
                 arguments: [quotaPrefix], flags: [quotaBytes, quotaKeys, quotaWritten],
                 examples: [
                     .init(
@@ -39,21 +44,33 @@ extension Tool {
             show(try await request(QuotaListDocument.self, "GET", "/v1/quotas"))
             return .success
         }
-        var change = TransportRequest(
-            method: "DELETE", target: "/v1/quotas?prefix=\(URLComponent.encoded(parsed[ToolDeclaration.quotaPrefix]))")
+        let prefix = parsed[ToolDeclaration.quotaPrefix]
+        var change = TransportRequest(method: "DELETE", target: "/v1/quotas?prefix=\(URLComponent.encoded(prefix))")
         if parsed.command.last == "set" {
             let given = [ToolDeclaration.quotaBytes, ToolDeclaration.quotaKeys, ToolDeclaration.quotaWritten].map {
                 parsed[$0].map { UInt64($0) }
             }
             guard given.contains(where: { $0 != nil }) else { return failUsage("give --bytes, --keys or --written") }
-            change.method = "PUT"
-            change.body = JSONDocument.encode(
-                QuotaRequest(bytes: given[0], keys: given[1], writtenBytesPerMinute: given[2]))
+            let old =
+                try await quotas(of: KeyPrefix(text: Array(prefix.utf8))?.text ?? prefix).first?.limits
+            let limits = zip(given, [old?.bytes, old?.keys, old?.writtenBytesPerMinute]).map {
+                $0 == 0 ? nil : $0 ?? $1
+            }
+            if limits.contains(where: { $0 != nil }) {
+                change.method = "PUT"
+                change.body = JSONDocument.encode(
+                    QuotaRequest(bytes: limits[0], keys: limits[1], writtenBytesPerMinute: limits[2]))
+            }
         }
         let changed = try Tool.decode(QuotaDocument.self, await client.send(change))
-        let all = try await request(QuotaListDocument.self, "GET", "/v1/quotas")
-        if change.body != nil { show(QuotaListDocument(quotas: all.quotas.filter { $0.prefix == changed.prefix })) }
+        if change.body != nil { show(QuotaListDocument(quotas: try await quotas(of: changed.prefix))) }
         return .success
+    }
+
+    private func quotas(of prefix: String) async throws(ConcordError) -> [QuotaDocument] {
+        try await request(QuotaListDocument.self, "GET", "/v1/quotas").quotas.filter {
+            $0.prefix.utf8.elementsEqual(prefix.utf8)
+        }
     }
 
     private func show(_ list: QuotaListDocument) {

@@ -14,12 +14,12 @@ extension ToolDeclaration {
         "count", short: "n", .integer(in: 1...Int.max), help: "Stop after this many messages.")
     static let rawMessages = Switch("raw", short: "r", help: "Print only each message's exact bytes and a newline.")
     static let retainedMessages = OptionalFlag(
-        "messages", .integer(in: 1...100_000), help: "How many messages to keep. Defaults to 10000.")
+        "messages", .integer(in: 1...100_000), help: "How many messages to keep. A new topic keeps 10000.")
     static let retainedBytes = OptionalFlag(
-        "bytes", .size(in: 1...(256 << 20)), help: "How many bytes to keep. Defaults to 16MiB.")
+        "bytes", .size(in: 1...(256 << 20)), help: "How many bytes to keep. A new topic keeps 16MiB.")
     static let retainedAge = OptionalFlag(
-        "age", .duration(in: .seconds(1)...(.seconds(31_536_000))),
-        help: "How long to keep a message. By default there is no limit.")
+        "age", ValueParser.duration(in: .seconds(1)...(.seconds(31_536_000))).off(as: .zero),
+        help: "How long to keep a message, or 'off' for no limit, as in a new topic.")
 
     static let topic = CommandDeclaration(
         "topic", summary: "Publishes and receives messages in one order for everybody.",
@@ -44,7 +44,7 @@ extension ToolDeclaration {
                 "list", summary: "Shows the topics, their offsets and their limits.", arguments: [topicPrefix],
                 examples: [.init("topic list", "Show all topics")]),
             CommandDeclaration(
-                "retain", summary: "Replaces all limits of a topic. Creates the topic if needed.",
+                "retain", summary: "Sets the limits that are named. Creates the topic if needed.",
                 arguments: [topicName], flags: [retainedMessages, retainedBytes, retainedAge],
                 examples: [.init("topic retain orders --messages 50000 --age 24h", "Keep up to a day of messages")]),
             CommandDeclaration(
@@ -80,11 +80,13 @@ extension Tool {
 
     private func setRetention(of name: String) async throws(ConcordError) -> ExitCode {
         let (messages, bytes) = (parsed[ToolDeclaration.retainedMessages], parsed[ToolDeclaration.retainedBytes])
-        var retention = TopicRetention(age: parsed[ToolDeclaration.retainedAge])
-        // Resetting every limit could evict messages, which someone who only wanted to look does not expect.
-        guard messages != nil || bytes != nil || retention.age != nil else {
+        let age = parsed[ToolDeclaration.retainedAge]
+        guard messages != nil || bytes != nil || age != nil else {
             return failUsage("give --messages, --bytes or --age; 'concord topic list' shows the current limits")
         }
+        let topic = try await client.topics(prefix: name).first { $0.name.utf8.elementsEqual(name.utf8) }
+        var retention = topic?.retention ?? TopicRetention()
+        if let age { retention.age = age == .zero ? nil : age }
         if let messages { retention.messages = UInt64(messages) }
         if let bytes { retention.bytes = UInt64(bytes) }
         try await client.setRetention(retention, of: name)

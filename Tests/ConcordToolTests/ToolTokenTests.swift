@@ -15,4 +15,15 @@ import Testing
         #expect(kept?.hasPrefix("concord_admin_") == true)
         #expect(run.code != .success && files["token"] == "old" && run.output.isEmpty == toFile)
     }
+
+    @Test(arguments: ["create other --role admin", "rotate other", "init --socket admin.sock"])
+    func `the file of another token is not replaced`(command: String) async throws {
+        let (directory, member) = (try TemporaryDirectory(), MemberTransport())
+        let token = "concord_admin_" + String(repeating: "5e", count: 32) + "\r\n"
+        try directory.write("admin.token", token)
+        let words = command.split(separator: " ").map(String.init)
+        let run = await ToolRun.run(["token"] + words + ["--out", "\(directory.path)/admin.token"], on: member)
+        #expect(run.code == .failure && run.errorOutput.contains("holds the token admin"))
+        #expect(try directory.contents() == ["admin.token": Array(token.utf8)] && member.lines.isEmpty)
+    }
 }

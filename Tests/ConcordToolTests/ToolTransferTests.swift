@@ -29,6 +29,16 @@ import Testing
         #expect(try other.contents(of: "new/dir") == directory.contents())
     }
 
+    @Test func `only the owner can read what an export writes`() async throws {
+        let (tree, directory) = (MemberTransport(), try TemporaryDirectory())
+        #expect(await run(["put", "/a/b/secret", "1", "-p"], on: tree).code == .success)
+        #expect(await run(["export", "/a", directory.path], on: tree).code == .success)
+        let modes = try ["b", "b/secret"].map {
+            try FileManager.default.attributesOfItem(atPath: "\(directory.path)/\($0)")[.posixPermissions] as? Int
+        }
+        #expect(modes == [0o700, 0o600])
+    }
+
     @Test func `a mounted ConfigMap is imported once, and a second import writes only what has changed`() async throws {
         let tree = MemberTransport()
         let directory = try TemporaryDirectory()

@@ -12,6 +12,8 @@ package struct Console: Sendable {
     package var hasOutputFailed: @Sendable () -> Bool
     /// Makes the process end once nobody reads standard output, even if it has nothing more to write.
     package var endWithReader: @Sendable () -> Void = {}
+    /// Call this before a secret goes to standard output.
+    package var makeOutputPrivate: @Sendable () -> Void = {}
     package var style: TerminalStyle
     package var errorStyle: TerminalStyle
     package var outputIsTerminal: Bool
@@ -47,6 +49,7 @@ package struct Console: Sendable {
             errorIsTerminal: StandardStream.error.isTerminal)
         console.inputIsTerminal = isatty(STDIN_FILENO) == 1
         console.endWithReader = { Foundation.Thread.detachNewThread(Console.awaitEndOfReader) }
+        console.makeOutputPrivate = { StandardStream.output.makePrivate() }
         return console
     }
 

@@ -15,6 +15,9 @@ extension Tool {
             page = try await client.listPage(root, ListOptions(recursive: true), cursor: cursor)
             paths += page.nodes.map(\.path)
         }
+        // Values may be secrets, so only the owner gets to read the files.
+        let mask = umask(0o077)
+        defer { umask(mask) }
         if let failure = prepare(directory) { return failure }
 
         let transfer = Transfer("exported", parsed, console)

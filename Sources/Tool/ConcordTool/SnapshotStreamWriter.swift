@@ -18,6 +18,7 @@ final class SnapshotStreamWriter: Sendable {
 
     init(_ console: Console) {
         self.console = console
+        console.makeOutputPrivate()
     }
 
     /// Why the download was rejected, if it was.

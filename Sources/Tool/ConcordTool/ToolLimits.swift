@@ -28,6 +28,8 @@ enum ToolLimits {
     static let undoStepBytes = (4 << 20) - 64
     /// How long `undo` waits for a quota of written bytes, which refuses for at most a minute.
     static let undoWaitSeconds = 90
+    /// How many revisions above the oldest `undo` begins to read, in each attempt. Writes keep moving the oldest.
+    static let undoHistoryMargins: [UInt64] = [0, 10_000, 1_000_000]
     /// What ZooKeeper's metadata adds to the size of a node in a quota.
     static let attributesBytes = 47
     /// A command that is about to finish gets this long to do so after the reader of its output has left.

@@ -24,6 +24,15 @@ package enum StandardStream: Int32, Sendable {
 
     package var isTerminal: Bool { isatty(rawValue) == 1 }
 
+    /// If the stream goes to a file, lets only its owner read that. A shell creates such a file readable by all.
+    package func makePrivate() {
+        var facts = stat()
+        // Safe: the call fills one `stat`, which outlives it.
+        guard unsafe fstat(rawValue, &facts) == 0, facts.st_mode & S_IFMT == S_IFREG else { return }
+        // This fails for another user's file, whose mode is that user's choice.
+        _ = fchmod(rawValue, facts.st_mode & 0o700)
+    }
+
     /// The size of the terminal, or `nil` if the stream is not a terminal or reports no size.
     package var terminalSize: (columns: Int, rows: Int)? {
         var size = winsize()

@@ -1,6 +1,7 @@
 import ConcordAPI
 import ConcordClient
 import ConcordCommandLine
+import ConcordModel
 import Foundation
 
 extension Tool {
@@ -37,6 +38,11 @@ extension Tool {
     func token() async throws(ConcordError) -> ExitCode {
         // The secret is chosen here, so that a retry after a lost reply yields the same token.
         let secret = TokenText.secret(of: (0..<TokenText.secretBytes).map { _ in UInt8.random(in: 0...255) })
+        if let name = parsed[AccessDeclaration.out], let id = otherToken(in: name) {
+            return fail(
+                "\(Tool.sanitized(name)) holds the token \(id), perhaps its only copy; name another file, or remove it first"
+            )
+        }
         switch parsed.command.last {
         case "list": return try await listTokens()
         case "whoami": return try await showIdentity()
@@ -50,6 +56,17 @@ extension Tool {
             return try await changeAccess("POST", "init", JSONDocument.encode(request))
         default: return try await changeToken(parsed[AccessDeclaration.id], secret: secret)
         }
+    }
+
+    /// Returns the id of a token in this file that the command does not supersede. The first token of a new cluster
+    /// supersedes none, because one of the same id belongs to another cluster.
+    private func otherToken(in file: String) -> String? {
+        guard AtomicFile.kind(of: file) == .regular, let text = try? String(contentsOfFile: file, encoding: .utf8),
+            case let bytes = ArraySlice(text.utf8), let range = TokenText.range(in: bytes)
+        else { return nil }
+        let id = String(decoding: TokenText.principal(of: bytes[range]).name, as: UTF8.self)
+        guard parsed.command.last == "init" else { return id == parsed[AccessDeclaration.id] ? nil : id }
+        return parsed[AccessDeclaration.reset] && id == parsed[AccessDeclaration.firstID] ? nil : id
     }
 
     private func changeToken(_ id: String, secret: String) async throws(ConcordError) -> ExitCode {
@@ -98,6 +115,7 @@ extension Tool {
             // The file keeps its unique name, because the previous token may still be the valid one.
             place = "in \(file.part)"
         } else {
+            console.makeOutputPrivate()
             console.print(isJSON ? ToolJSON.text(of: ["token": token]) : token)
         }
         return ConcordError(
@@ -134,6 +152,7 @@ extension Tool {
                 return fail("\(error); the new secret is lost, so rotate the token", code: error.exitCode)
             }
         }
+        if reply.token != nil { console.makeOutputPrivate() }
         console.print(
             isJSON ? ToolJSON.text(of: reply) : Tool.sanitized(reply.token ?? "\(reply.id)  revision \(reply.revision)")
         )

@@ -29,6 +29,19 @@ import Testing
         if case .undo(.keys(let page)) = client.machine.answer(.undo(.keys(listing))) { page.keys } else { nil }
     }
 
+    @Test(arguments: [false, true])
+    mutating func `a deleted node is listed under the ACL that it had last`(isMadeAnew: Bool) throws {
+        client.identities = [.alice]
+        client.run(.create("/a"))
+        var listing = try listing("/a", at: client.revision)
+        client.run(.setACL("/a", .aliceOnly))
+        client.run(.delete("/a"))
+        if isMadeAnew { client.run(.create("/a")) }
+        #expect(keys(listing)?.map(\.isACLUnknown) == [true])
+        listing.withACLs = true
+        #expect(keys(listing)?.map(\.contents.acl) == [.aliceOnly])
+    }
+
     @Test func `the operation needs its feature level`() {
         var old = ZNodeClient()
         #expect(old.send(.undo(UndoOperation([put(Key(text: "/a"))]))).code == .featureLevelTooLow)

@@ -114,9 +114,13 @@ extension Tree {
         _ budget: inout StepBudget
     ) throws(StepBudgetExceeded) -> KeyVersion? {
         var (number, first, nextSequence) = (lastEvent, UInt64?.none, UInt64(0))
+        // A node that was deleted comes back under the ACL that protected it then, which may be younger than its value.
+        var lastACL: ACL?
         while history.events.contains(number), history.events.read(number, { $0.revision }) > revision {
             try budget.spendFromTurn(StateLimits.stepsPerEtcdKey)
             nextSequence = max(nextSequence, history.events.read(number) { $0.finalSequence })
+            let deletedACL = history.events.read(number) { $0.isDeletion ? $0.body.attributes?.acl : nil }
+            if let deletedACL, deletedACL != .open { lastACL = deletedACL }
             first = number
             number = history.events.read(number) { $0.previousOfKey }
         }
@@ -133,6 +137,7 @@ extension Tree {
         try budget.spendFromTurn(StateLimits.extraStepsPerView + then.body.bytes.count / StateLimits.heldBytesPerStep)
         var found = KeyVersion(then, withValue: listing.withValues)
         found.nextSequence = nextSequence
+        if let lastACL { found.contents.acl = lastACL }
         if node?.createRevision == then.createRevision, !Key.isFlat(then.body.bytes) {
             found.sequence = sequence(of: found.key)
             let highest = max(nextSequence, found.sequence, nextZNodeSequence(of: found.key))

@@ -78,10 +78,14 @@ extension ClusterModel {
         store(path, step.value, lease: nil, lifetime: lifetime, attributes: attributes)
     }
 
-    /// How far each node at this path had counted when it was deleted, oldest first.
-    private func deletedSequences(of path: String, after past: Int) -> [Int] {
+    /// Each node at this path as it was when it was deleted, oldest first.
+    private func deletedNodes(at path: String, after past: Int) -> [ModelNode] {
         archive.revisions(after: past, through: revision).flatMap(\.revision.events)
-            .filter { $0.path == path && $0.after == nil }.compactMap(\.before?.nextSequence)
+            .filter { $0.path == path && $0.after == nil }.compactMap(\.before)
+    }
+
+    private func deletedSequences(of path: String, after past: Int) -> [Int] {
+        deletedNodes(at: path, after: past).map(\.nextSequence)
     }
 
     // MARK: Reads
@@ -96,7 +100,8 @@ extension ClusterModel {
         let keys = page.map { path, node -> JSON in
             let survivor = nodes[path].flatMap { $0.createRevision == node.createRevision ? $0 : nil }
             let next = deletedSequences(of: path, after: at) + [survivor?.nextSequence ?? 0, survivor?.sequence ?? 0]
-            let acl = node.ownAttributes?.acl
+            let finalACLs = deletedNodes(at: path, after: at).compactMap(\.ownAttributes?.acl)
+            let acl = finalACLs.first { $0 != ACLEntry.open } ?? node.ownAttributes?.acl
             let isHidden = acl ?? ACLEntry.open != ACLEntry.open && !request.flag("acls")
             let members: JSON = [
                 "key": path, "create_revision": node.createRevision, "revision": node.revision, "bytes": JSON.any,

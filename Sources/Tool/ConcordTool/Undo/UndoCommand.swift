@@ -15,6 +15,7 @@ private enum UndoSource {
         case .backup(_, let content, let summary):
             var keys = KeySet(revision: summary.state?.revision ?? 0)
             for version in content.keys(in: prefix, limit: detail == .first ? 1 : .max) { keys.insert(version) }
+            if prefix.scope == .kv { try await reader.giveLaterACLs(to: &keys, in: prefix, detail: detail) }
             return keys
         }
     }

@@ -69,6 +69,30 @@ struct UndoReader: Sendable {
         }
     }
 
+    /// Gives the nodes of a backup the ACLs that they have got since, as far as the history still knows them. A node
+    /// that was closed and then deleted would otherwise come back open.
+    func giveLaterACLs(to backup: inout KeySet, in prefix: KeyPrefix, detail: KeySet.Detail) async throws(ConcordError)
+    {
+        for margin in ToolLimits.undoHistoryMargins {
+            do throws(ConcordError) {
+                let oldest = try await client.history(of: prefix.argument, limit: 1).oldestRevision
+                let present = try await keys(in: prefix, detail: .first).revision
+                // A backup of another cluster may be ahead of this one.
+                let revision = min(max(oldest + margin, backup.revision > present ? 0 : backup.revision), present)
+                let later = try await keys(
+                    in: prefix, at: .revision(revision), detail: detail == .first ? .first : .names)
+                for (key, version) in later.keys where version.isACLUnknown || version.contents.acl ?? .open != .open {
+                    backup.keys[key]?.contents.acl = version.contents.acl
+                    backup.keys[key]?.isACLUnknown = version.isACLUnknown
+                }
+                return
+            } catch {
+                if error.code == .notFound { return }
+                guard error.code == .compacted, margin != ToolLimits.undoHistoryMargins.last else { throw error }
+            }
+        }
+    }
+
     /// Adds the ancestors that have been deleted too, so that they come back with their ACLs. If the parent has been made
     /// anew, only its sequence counters come back.
     /// - Parameter earlier: reads the first key of a prefix in the past.

@@ -50,6 +50,12 @@ extension StateContents {
         return (directory?["sequence"] ?? 0, (directory?.createdCount ?? 0) + node.attributes.sequenceBase)
     }
 
+    /// The first ACL other than the open one with which a node at a path was deleted after a revision.
+    func finalACL(of key: Key, after revision: UInt64) -> ACL? {
+        self[.event].filter { $0.isDeletion && $0.key == key && $0["revision"] > revision }
+            .compactMap(\.attributes.acl).first { $0 != .open }
+    }
+
     /// How far each node at a path had counted when it was deleted after a revision, oldest first.
     func finalSequences(of key: Key, after revision: UInt64) -> [UInt64] {
         self[.event].filter { $0.isDeletion && $0.key == key && $0["revision"] > revision }.map {

@@ -93,6 +93,7 @@ extension StateScenario {
         var rest = past.records(.node, in: Array(prefix.utf8)).map { node in
             var version = node.version
             version.bytes = UInt64(node.countedBytes)
+            version.contents.acl = now.finalACL(of: node.key, after: revision) ?? version.contents.acl
             version.isACLUnknown = !listing.withACLs && version.contents.acl ?? .open != .open
             if version.isACLUnknown { version.contents.acl = nil }
             if !listing.withValues { version.contents.value = nil }

@@ -73,6 +73,15 @@ import Testing
         #expect(etcd.call("kv/range", #"{"key":"YQ=="}"#) == #"{"revision":"1"}"#)
     }
 
+    @Test func `HashKV gives a revision one hash, or none`() {
+        for key in ["YQ==", "Yg=="] { etcd.call("kv/put", #"{"key":"\#(key)"}"#) }
+        let request = #"{"revision":\#(etcd.state.etcdRevision)}"#
+        #expect(etcd.result("maintenance/hashkv", request) == "ok")
+        etcd.call("kv/put", #"{"key":"Yw=="}"#)
+        #expect(etcd.result("maintenance/hashkv", request).hasSuffix("has been compacted"))
+        #expect(etcd.result("maintenance/hashkv", #"{"revision":99}"#).hasSuffix("a future revision"))
+    }
+
     @Test func `an import keeps revisions and leases, and shuts clients out until it ends`() {
         let entry = #"{"key":"YQ==","create_revision":"40","mod_revision":"50","version":"3","lease":"9"}"#
         #expect(etcd.result("concord/import", #"{"kvs":[\#(entry)]}"#) == "concord: no import is under way")

@@ -38,6 +38,9 @@ extension EtcdCall {
                 default: .anyRight
                 }
             authorize(need, in: isLocal ? state : nil) { [self] state in
+                if method == .hashKV, let refusal = refusal(ofHashAt: request.signed(1), state) {
+                    return end(refusal)
+                }
                 // etcd's member list has no revision.
                 var answer = Response(frontEnd.header(at: method == .memberList ? 0 : state.etcdRevision))
                 if method == .memberList { addMembers(of: state, to: &answer) }
@@ -50,6 +53,12 @@ extension EtcdCall {
                 reply(answer)
             }
         }
+    }
+
+    /// Only the present has a digest. Giving it for another revision would look like corruption after the next write.
+    private func refusal(ofHashAt revision: Int64, _ state: StateMachine) -> GRPCStatus? {
+        guard revision > 0, revision != state.etcdRevision else { return nil }
+        return GRPCStatus(revision > state.etcdRevision ? .futureRevision : .compacted)
     }
 
     private func addMembers(of state: StateMachine, to answer: inout Response) {

@@ -73,6 +73,7 @@ extension EtcdScenario {
             .maintenance(withRevision ? "HashKV" : "Hash"), WireMessage().with(1, "revision", withRevision ? 1 : 0)
         ) { _ in
             try users.requireRoot(caller)
+            if withRevision, cluster.state.etcdRevision > 1 { throw EtcdStatus(.compacted) }
             let digest = UInt32(truncatingIfNeeded: cluster.state.nodesDigest)
             return header().with(2, "hash", digest, of: []).with(3, "compact_revision", withRevision ? floor : 0)
         }

@@ -25,6 +25,28 @@ import Testing
         #expect(etcd.result("concord/import", #"{"begin":true,"final_revision":"\#(1 << 48)"}"#, token: admin) == "ok")
     }
 
+    @Test func `a user of one prefix cannot compact the history of all`() {
+        let etcd = EtcdHarness()
+        let own = Right(.write, etcd: EtcdRange(prefix: [0x61]))
+        let (tenant, kubernetes) = (
+            etcd.issueToken("tenant", own), etcd.issueToken("k8s", own, Right(.cluster, .write))
+        )
+        #expect(etcd.result("kv/compaction", #"{"revision":1}"#, token: tenant) == "permission denied")
+        #expect(etcd.result("kv/compaction", #"{"revision":1}"#, token: kubernetes) == "ok")
+        #expect(etcd.result("kv/compaction", #"{"revision":2}"#, token: etcd.issueToken("all", .allOfEtcd)) == "ok")
+    }
+
+    @Test(arguments: [6, 7] as [UInt16]) func `an entry needs the right to compact from feature level 7`(level: UInt16)
+    {
+        let etcd = EtcdHarness(level: level)
+        let token = etcd.issueToken("tenant", Right(.write, etcd: EtcdRange(prefix: [0x61])))
+        #expect(etcd.result("kv/compaction", #"{"revision":1}"#, token: token) == "permission denied")
+        var state = etcd.state
+        let principal = TokenText.principal(of: ArraySlice(token.utf8))
+        _ = state.apply(Command(operation: .etcd(.compact(2)), principal: principal.bytes, featureLevel: level))
+        #expect((state.etcdFloor == 2) == (level == 6))
+    }
+
     @Test func `a key joins a lease only if its writer may write the keys that are there`() {
         let etcd = EtcdHarness()
         let owner = etcd.issueToken("owner", Right(.write, etcd: EtcdRange(prefix: [0x61])))
@@ -73,12 +95,16 @@ import Testing
         let token = TokenText.token(id: "writer", secret: String(repeating: "5e", count: 32))
         let (writer, root) = (Array("writer".utf8), Array("root".utf8))
         let digest = SHA256.digest(ArraySlice(token.utf8))
+        let user = Array("user".utf8)
+        let password = AccessToken.Password(
+            salt: Array(repeating: 1, count: EtcdLimits.saltBytes), digest: Array(repeating: 2, count: 32))
         var before = StateMachine()
         for operation: Operation in [
             .raiseFeatureLevel(level),
             .access(.initialize(id: root, digest: [UInt8](repeating: 1, count: 32), .closed)),
-            .access(.setRole(AccessRole(name: writer, rights: [.allOfEtcd]))),
+            .access(.setRole(AccessRole(name: writer, rights: [.allOfEtcd, Right(.leases, .write)]))),
             .access(.createToken(id: writer, .digest(digest), TokenSettings(roles: [writer]))),
+            .etcd(.access(.addUser(user, password))), .etcd(.access(.grantRole(user: user, role: writer))),
         ] {
             _ = before.apply(
                 Command(operation: operation, principal: Principal.local.bytes, featureLevel: before.featureLevel))
@@ -87,7 +113,7 @@ import Testing
         step.begins = true
         let commands: [(Operation, Principal)] = [
             (.etcd(.importing(step)), TokenText.principal(of: ArraySlice(token.utf8))),
-            (.lease(.grant(ttlMilliseconds: 5000)), Principal(certificate: root)),
+            (.lease(.grant(ttlMilliseconds: 5000)), Principal(certificate: user)),
         ]
         for (operation, principal) in commands {
             var state = before

@@ -92,4 +92,54 @@ import Testing
         harness.apply(.delete(DeleteOperation(key: Key(text: "/apps/billing/a"))))
         #expect(harness.exists("/apps/billing/a"))
     }
+
+    /// Gives the port's clients the root, as the guide does, and the right to read `/apps/billing` by name.
+    private func openPort() -> ZooKeeperClient {
+        let rights = [Right(.leases, .write), Right(.kv, .write), Right(.kv, .read, Key(text: "/apps/billing"))]
+        change(.setRole(AccessRole(name: app, rights: rights)))
+        change(.createToken(id: Array("port".utf8), .certificate(Array("port:zookeeper".utf8)), settings))
+        return harness.connect(at: harness.follower)
+    }
+
+    private func putNatively(_ path: String, lifetime: NodeLifetime? = nil) {
+        var put = PutOperation(key: Key(text: path), value: [1])
+        if let lifetime { put.owner = .lifetime(lifetime) }
+        harness.apply(.put(put), as: .local)
+        #expect(harness.exists(path))
+    }
+
+    @Test func `the port's anonymous clients reach native nodes only below a prefix that their role names`() {
+        let client = openPort()
+        for path in ["/timed", "/apps/timed"] { putNatively(path, lifetime: NodeLifetime(.ttl, milliseconds: 60_000)) }
+        #expect(
+            errors(client, .create("/own"), .create("/own/a"), .set("/own/a", "v"), .read(.getData, "/own/a")) == [
+                0, 0, 0, 0,
+            ])
+        putNatively("/own/native")
+        let before = harness.state.revision
+        for path in ["/apps", "/timed", "/apps/timed", "/own/native"] {
+            let reads = errors(client, .read(.getData, path), .read(.getChildren, path), .read(.getACL, path))
+            let writes = errors(client, .set(path, "x"), .path(.delete, path, -1), .create(path + "/new"))
+            #expect(reads + writes == Array(repeating: -102, count: 6), "\(path)")
+        }
+        #expect(harness.state.revision == before)
+        #expect(errors(client, .read(.getData, "/apps/billing"), .set("/apps/billing", "x")) == [0, -102])
+        #expect(errors(client, .auth("zk:" + old), .read(.getData, "/apps")) == [0, 0])
+    }
+
+    @Test func `the port's anonymous clients hear nothing of native nodes, and stay connected`() {
+        let client = openPort()
+        #expect(errors(client, .path(.addWatch, "/", 1)) == [0])
+        putNatively("/secret")
+        harness.apply(.delete(DeleteOperation(key: Key(text: "/secret"))), as: .local)
+        putNatively("/apps/billing/named")
+        harness.pass(50)
+        #expect(client.takePackets().map(\.summary) == ["event 1 /apps/billing/named"] && client.isOpen)
+    }
+
+    @Test func `the port's anonymous clients may make an empty container at the top, but put no data there`() {
+        let client = openPort()
+        let container = ZooKeeperClient.Request.write(ZooKeeperWrite(.createContainer, "/locks", [], mode: 4))
+        #expect(errors(client, container, .create("/locks/a"), .set("/locks", "data")) == [0, 0, -102])
+    }
 }

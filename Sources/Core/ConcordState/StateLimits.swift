@@ -2,6 +2,9 @@
 package enum StateLimits {
     /// From this level on, the digest of a large version takes its value in condensed form.
     static let condensedFeatureLevel: UInt16 = 6
+    /// From this level on, `apply` checks the right to compact etcd's history, and keeps the anonymous clients of the
+    /// ZooKeeper port from native nodes. Below it, only the member that admits a request does.
+    static let narrowRightsFeatureLevel: UInt16 = 7
     /// The size of a large version; hashing a smaller one costs little. It is a part of the format.
     static let largeBodyBytes = 512
     /// The per-node overhead counted towards `stateBytesMax`, in addition to key and value.

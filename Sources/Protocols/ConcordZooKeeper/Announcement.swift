@@ -14,5 +14,6 @@ struct Announcement {
     let revision: Revision
     /// Only clients that may read under this ACL are told.
     let acl: ACL
+    let isNative: Bool
     var watchers: ArraySlice<UInt64>
 }

@@ -30,7 +30,8 @@ extension ZooKeeperFrontEnd {
             guard !watchers.isEmpty else { return }
             announcements.append(
                 Announcement(
-                    kind: kind, key: key, revision: change.revision, acl: acl, watchers: watchers.sorted()[...]))
+                    kind: kind, key: key, revision: change.revision, acl: acl,
+                    isNative: change.isNative && key == change.key, watchers: watchers.sorted()[...]))
         }
         let type: Announcement.Kind =
             change.kind == .created ? .created : change.kind == .deleted ? .deleted : .dataChanged
@@ -89,9 +90,14 @@ extension ZooKeeperFrontEnd {
         for watcher in watchers {
             guard let connection = connections[watcher], connection.isOpen else { continue }
             let caller = caller(connection, state)
-            if !state.allows(caller, .read, on: key) {
+            guard state.hasRight(caller, .read, on: key) else {
                 refuse(connection, "the client has lost the right to read what it watches")
-            } else if state.grants(acl, .read, on: key, to: caller) {
+                continue
+            }
+            if state.isConfined(caller, .read, at: key), event.isNative || !state.allows(caller, .read, on: key) {
+                continue
+            }
+            if state.grants(acl, .read, on: key, to: caller) {
                 send(event.kind, key, at: event.revision, to: connection)
             }
         }

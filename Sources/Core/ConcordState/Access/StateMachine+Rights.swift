@@ -14,18 +14,20 @@ extension StateMachine {
         return writers.learn(principal, from: accessTable, clock: clock, asEtcd: asEtcd)
     }
 
-    /// - Parameter isStrict: false only for an entry that members of older releases apply too.
+    /// - Parameter level: whose rules hold. A new request meets the latest, and an entry those of its place in the log.
     package mutating func denial(
-        of operation: Operation, tokens: [LockToken], to principal: Principal, clock: UInt64, isStrict: Bool = true
+        of operation: Operation, tokens: [LockToken], to principal: Principal, clock: UInt64,
+        level: UInt16 = ModelLimits.featureLevel
     ) -> AccessDenial? {
         if case .access(.initialize) = operation, principal.kind != .local { return .unauthenticated }
         guard isAccessEnabled else { return nil }
+        let isStrict = level >= ModelLimits.strictRightsFeatureLevel
         guard
             let caller = identify(writer: principal, clock: clock, asEtcd: operation.isEtcd || !isStrict)?
                 .prepared(forChecks: operation.checksCount)
         else { return .unauthenticated }
         guard !caller.isUnrestricted else { return nil }
-        return caller.denial(lacking: missing(for: operation, tokens, isStrict: isStrict, caller))
+        return caller.denial(lacking: missing(for: operation, tokens, level: level, caller))
     }
 
     package func denial(of query: Query, to principal: Principal, clock: UInt64) -> AccessDenial? {
@@ -72,7 +74,7 @@ extension StateMachine {
     @inline(__always) mutating func accessRefusal(of command: Command) -> RefusalError? {
         let principal = Principal(bytes: command.principal)
         let denial = denial(
-            of: command.operation, tokens: command.tokens, to: principal, clock: clock, isStrict: hasStrictRights)
+            of: command.operation, tokens: command.tokens, to: principal, clock: clock, level: featureLevel)
         guard let denial, !(command.operation.isLeaderOnly && command.origin == nil) else { return nil }
         return RefusalError(denial == .unauthenticated ? .unauthenticated : .forbidden)
     }
@@ -89,11 +91,14 @@ extension StateMachine {
 
     /// A closure that used `self` would copy the whole state, so the frequent rules have none.
     @inline(never) private func missing(
-        for operation: Operation, _ tokens: [LockToken], isStrict: Bool, _ caller: Identity
+        for operation: Operation, _ tokens: [LockToken], level: UInt16, _ caller: Identity
     ) -> Right? {
+        if case .etcd(.compact) = operation, level < StateLimits.narrowRightsFeatureLevel {
+            return caller.hasEtcdRight(.write) ? missing(for: tokens, caller) : Right.allOfEtcd
+        }
         if let right = missing(for: operation, caller) { return right }
         if let right = missing(for: tokens, caller) { return right }
-        guard isStrict, case .etcd(let operation) = operation else { return nil }
+        guard level >= ModelLimits.strictRightsFeatureLevel, case .etcd(let operation) = operation else { return nil }
         return missingIfStrict(for: operation, caller)
     }
 

@@ -86,7 +86,9 @@ extension StateMachine {
     func missing(for operation: EtcdOperation, _ caller: Identity) -> Right? {
         switch operation {
         case .transaction(let transaction): missing(for: EtcdNeed.transaction(transaction), caller)
-        case .compact: caller.hasEtcdRight(.write) ? nil : Right.allOfEtcd
+        // A compaction ends the history of every key, so it is not for a user of one prefix.
+        case .compact:
+            missing(toWrite: Right.allOfEtcd.range, caller) == nil ? nil : missing(Right(.cluster, .write), caller)
         case .grant: missing(for: .anyRight, caller)
         case .revoke(let id): missing(for: .keysOfLease(id, .write), caller)
         case .importing: missing(toWrite: Right.allOfEtcd.range, caller)

@@ -24,7 +24,7 @@ extension StateMachine {
         case .write(let write):
             try checkAttached(write.attachment)
             let principal = Principal(bytes: command.principal)
-            let caller = self.caller(principal, write.identities, clock: clock, isStrict: hasStrictRights)
+            let caller = self.caller(principal, write.identities, clock: clock, level: featureLevel)
             if isAccessEnabled, principal.kind == .token { bind(write.attachment.session, to: principal) }
             var results: [ZNodeResult] = []
             for steps in write.requests {

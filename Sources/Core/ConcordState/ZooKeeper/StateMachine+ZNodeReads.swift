@@ -8,10 +8,15 @@ package struct ZNodeCaller: Sendable {
     /// `nil` if the client's token is not valid.
     fileprivate let identity: Identity?
     fileprivate let identities: [ACLIdentity]
+    /// Whether a right on the root leaves out the native nodes. So it is for whoever has nothing but the port's token.
+    fileprivate var isConfined: Bool
+
+    private static let portProof = AccessToken.Proof.certificate(Array("port:zookeeper".utf8))
 
     package init(identity: Identity?, identities: [ACLIdentity]) {
         self.identity = identity
         self.identities = identities
+        isConfined = identity?.hasToken == true && identity?.token?.proof == Self.portProof
     }
 
     package var isVerified: Bool { identity != nil }
@@ -30,23 +35,38 @@ package struct ZNodeChange: Equatable, Sendable {
     package var acl: ACL
     /// For a creation or a deletion, the parent's ACL at the time.
     package var parentACL = ACL.open
+    /// Whether the node came from another protocol than ZooKeeper's.
+    package var isNative = false
 }
 
 extension StateMachine {
     /// - Parameter clock: a time on the cluster clock, at which the principal's token must be valid.
-    /// - Parameter isStrict: false only for an entry that members of older releases apply too.
+    /// - Parameter level: the feature level whose rules hold.
     package func caller(
-        _ principal: Principal, _ identities: [ACLIdentity], clock: UInt64, isStrict: Bool = true
+        _ principal: Principal, _ identities: [ACLIdentity], clock: UInt64, level: UInt16 = ModelLimits.featureLevel
     ) -> ZNodeCaller {
-        ZNodeCaller(
-            identity: isAccessEnabled
-                ? accessTable.identify(principal, clock: clock, asEtcd: !isStrict) : .unrestricted,
+        let asEtcd = level < ModelLimits.strictRightsFeatureLevel
+        var caller = ZNodeCaller(
+            identity: isAccessEnabled ? accessTable.identify(principal, clock: clock, asEtcd: asEtcd) : .unrestricted,
             identities: identities)
+        if level < StateLimits.narrowRightsFeatureLevel { caller.isConfined = false }
+        return caller
     }
 
     package func allows(_ caller: ZNodeCaller, _ level: Right.Level, on key: Key) -> Bool {
+        hasRight(caller, level, on: key) && !(isConfined(caller, level, at: key) && tree.isNative(key))
+    }
+
+    /// Whether the caller's roles cover a path, whatever is stored there.
+    package func hasRight(_ caller: ZNodeCaller, _ level: Right.Level, on key: Key) -> Bool {
         guard let identity = caller.identity else { return false }
         return identity.isUnrestricted || identity.allows(Right(.kv, level, key))
+    }
+
+    /// Whether the caller is kept from a native node at this path, because none of its rights names a prefix of it.
+    @inline(__always) package func isConfined(_ caller: ZNodeCaller, _ level: Right.Level, at key: Key) -> Bool {
+        caller.isConfined
+            && caller.identity?.hasRight { !$0.path.isRoot && $0.includes(Right(.kv, level, key)) } != true
     }
 
     /// Returns the position of the first step whose right the caller lacks. The ACL is checked when a step runs.
@@ -54,7 +74,26 @@ extension StateMachine {
         let identity = caller.identity?.prepared(forChecks: steps.count)
         return steps.firstIndex { step in
             guard let right = step.right else { return false }
-            return identity?.allows(right) != true
+            return identity?.allows(right) != true || confinementForbids(step, to: caller)
+        }
+    }
+
+    @inline(__always) func confinementForbids(_ step: ZNodeStep, to caller: ZNodeCaller) -> Bool {
+        guard caller.isConfined, let right = step.right, isConfined(caller, right.level, at: right.path) else {
+            return false
+        }
+        return tree.isNative(right.path) || wouldPassForNative(step)
+    }
+
+    /// A confined client must not write a node that it could never touch again.
+    private func wouldPassForNative(_ step: ZNodeStep) -> Bool {
+        switch step {
+        case .create(let node):
+            !node.isEphemeral && Tree.passesForNative(node.key, node.lifetime, valueCount: node.value?.count ?? 0)
+        case .setValue(let key, let value, _):
+            Tree.passesForNative(
+                key, tree.nodes.record(key.bytes)?.body.attributes?.lifetime, valueCount: value?.count ?? 0)
+        case .delete, .setACL, .check, .failToCreate, .fail: false
         }
     }
 
@@ -118,6 +157,10 @@ extension StateMachine {
                 return nil
             }
             var change = ZNodeChange(kind: kind, key: key, revision: Revision(event.revision), acl: acl)
+            change.isNative =
+                !key.isRoot
+                && (attributes?.createdAt ?? 0 == 0
+                    || Tree.passesForNative(key, attributes?.lifetime, valueCount: event.body.valueSlice?.count ?? 0))
             if kind != .valueChanged, let parent = key.parent {
                 change.parentACL = acls[parent] ?? tree.znode(parent)?.acl ?? .open
                 // Siblings share one copy.

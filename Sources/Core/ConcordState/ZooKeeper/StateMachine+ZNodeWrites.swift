@@ -48,6 +48,7 @@ extension StateMachine {
     private mutating func run(_ step: ZNodeStep, in session: LeaseID, as caller: ZNodeCaller, _ change: ChangeContext)
         throws(ZooKeeperError) -> Key
     {
+        if confinementForbids(step, to: caller) { throw .noAuth }
         switch step {
         case .fail(let error): throw error
         case .failToCreate(let parent):

@@ -40,6 +40,30 @@ extension Tree {
         return ZNode(value: value, stat: stat, acl: attributes.acl)
     }
 
+    /// Whether a node came from another protocol than ZooKeeper's, and so never had a chance to get an ACL. Such a node
+    /// has no time of creation. Containers and TTL nodes have one either way, so they count as what their parent is, as
+    /// does a path without a node.
+    func isNative(_ key: Key) -> Bool {
+        var key = key
+        while let parent = key.parent {
+            if let body = nodes.record(key.bytes)?.body {
+                guard let attributes = body.attributes, attributes.createdAt > 0 else { return true }
+                guard attributes.lifetime != nil else { return false }
+                if Tree.passesForNative(key, attributes.lifetime, valueCount: body.valueSlice?.count ?? 0) {
+                    return true
+                }
+            }
+            key = parent
+        }
+        return false
+    }
+
+    /// Nothing tells the origin of a container or TTL node directly below the root. One that holds data counts as
+    /// native. An empty one does not, because Curator makes the parents of its recipes so.
+    static func passesForNative(_ key: Key, _ lifetime: NodeLifetime?, valueCount: Int) -> Bool {
+        lifetime != nil && valueCount > 0 && key.parent?.isRoot == true
+    }
+
     private func builtInNode(_ key: Key) -> ZNode? {
         guard isBuiltIn(key) else { return nil }
         var node = ZNode(value: [], stat: ZNodeStat(), acl: .open)

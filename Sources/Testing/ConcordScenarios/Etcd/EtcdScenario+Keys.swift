@@ -150,7 +150,7 @@ extension EtcdScenario {
     func compact(_ revision: Int64) throws {
         try call(.keys("Compact"), WireMessage().with(1, "revision", revision).with(2, "physical", chance(50))) {
             try logged($0) {
-                try users.requireSomeWrite(caller)
+                try users.require(caller, writes: [EtcdUsers.everything])
                 try apply(.compact(revision))
             }
             return header()

@@ -6,7 +6,7 @@ import Foundation
 import Synchronization
 import Testing
 
-/// Tests `concord import-zookeeper` between a mock ensemble and a mock cluster. `Tests/EndToEnd/ZooKeeper/import` uses real ones.
+/// Tests `concord import-zookeeper` between a mock ensemble and a mock cluster. `Tests/EndToEnd/ZooKeeper/test_import.py` uses real ones.
 @Suite struct ToolZooKeeperTests {
     private typealias Node = MockEnsemble.Node
 

@@ -3,7 +3,6 @@ import Testing
 /// Checks that every finding of the doctor is documented, and that its advice has been tried.
 @Suite struct DoctorTests {
     private static let folders = ["Sources/Protocols/ConcordGateway/Diagnosis/", "Sources/Tool/ConcordTool/Doctor/"]
-    private static let trials = "Tests/EndToEnd/Operators/"
 
     /// Each finding's id, with the source text up to the next one, which has its advice.
     private static func findings(in text: String) -> [(id: String, source: Substring)] {
@@ -19,12 +18,11 @@ import Testing
         .map(\.text)
     private static let all = texts.flatMap(findings)
 
-    /// The findings for which a trial waits, and which it sees go. Only the parts that CI runs count.
+    /// The findings for which a trial waits, and which it sees go. Only subjects whose long parts CI runs count.
     private static var cured: Set<String> {
-        let lists =
-            Repository.text(of: ".ci/long").matches(of: /Operators\/run((?:[ \n\\]+[a-z]+)+)/).map(\.output.1)
-            + Repository.text(of: trials + "run").matches(of: /QUICK = \[(.*)\]/).map(\.output.1)
-        let parts = lists.flatMap { $0.split { !$0.isLetter } }.map { "\(trials)\($0).py" }
+        let prefixes = Repository.text(of: ".ci/long").matches(of: /(?:endToEnd|EndToEnd\/run) (\w+) --long/)
+            .map { "tests/endtoend/\($0.output.1)/test_" }
+        let parts = Repository.paths.filter { path in prefixes.contains { path.lowercased().hasPrefix($0) } }
         return Set(
             parts.flatMap { Repository.text(of: $0).matches(of: /(?:curing|suffer)\([\w.]+, "(\w+)"/) }
                 .map { String($0.output.1) })

@@ -157,7 +157,7 @@ package enum BenchDeclaration {
         discussion: """
             Runs two local three-member clusters, one with --concordd and one with --old, using the same clients, \
             values and keys. Requests go to the leader, and the median of the rounds is reported. See \
-            Tests/EndToEnd/rolling-upgrade for how to build an older commit.
+            Tests/EndToEnd/build-release for how to build an older commit.
             """,
         flags: [compareRounds, compareSeconds, clients, valueBytes, keys, threads, work, comparedBuild, plot],
         examples: [
@@ -259,7 +259,7 @@ package enum BenchDeclaration {
             it upgrades to this build (--concordd) with the feature level capped, rolls back, upgrades again and \
             finally removes the cap. No request may fail, and no acknowledged write may be lost or duplicated. The \
             feature level must rise once all members support it, after which the previous build must refuse to start. \
-            Tests/EndToEnd/rolling-upgrade builds an older commit and runs this command.
+            Tests/EndToEnd/run upgrade builds the last release and runs this command.
             """,
         flags: [previousBuild, upgradeWriters, writesBetween],
         examples: [

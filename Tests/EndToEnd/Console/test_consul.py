@@ -10,7 +10,7 @@ class ConsulTests(BrowserTest):
     @classmethod
     def setUpClass(cls) -> None:
         cls.port = free_port()
-        cls.member = cls.start_cluster('a', flags=['--consul-listen', f'{LOOPBACK}:{cls.port}']).ready(level=6)
+        cls.member = cls.start_cluster('a', flags=['--consul-listen', f'{LOOPBACK}:{cls.port}'])
 
     def put(self, target: str, value: bytes = b'') -> object:
         with contextlib.closing(http.client.HTTPConnection(LOOPBACK, self.port)) as connection:

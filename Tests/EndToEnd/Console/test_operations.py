@@ -6,7 +6,7 @@ from launcher import ROOT, concord, until
 class OperationsTests(BrowserTest):
     @classmethod
     def setUpClass(cls):
-        cls.member = cls.start_cluster('a').ready(level=6)
+        cls.member = cls.start_cluster('a')
 
     def test_usage_leads_down_to_a_prefix_and_a_full_quota_is_a_finding(self):
         for name in 'abcd':

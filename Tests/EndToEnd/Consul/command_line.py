@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import Any
 
 from faults import without
-from launcher import Process, check, run, until
-from servers import HERE, Server, call, consul_program, expect_passing, leader, start_cluster
+from launcher import Process, check, leader, run, until
+from servers import HERE, Server, call, consul_program, expect_passing, start_cluster
 
 # `consul lock` gives up after three failed reads, which are a second apart.
 LOCK_OBSERVATION_SECONDS = 5

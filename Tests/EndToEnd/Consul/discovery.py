@@ -5,9 +5,9 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from faults import without
-from launcher import LOOPBACK, Process, free_port, until
-from parts import conda_program
-from servers import API, HERE, Server, call, fetch, leader, start_cluster
+from launcher import LOOPBACK, Process, free_port, leader, until
+from packages import conda_program
+from servers import API, HERE, Server, call, fetch, start_cluster
 
 
 class Backend:

@@ -1,26 +1,12 @@
-"""Starts Consul 1.7.3, and the Concord members that `compare` and `bench` measure against it."""
+"""Starts Consul 1.7.3, and the Concord members that `compare` and `speed` measure against it."""
 import contextlib
 import json
-import os
-import sys
 from pathlib import Path
-from typing import NoReturn, Self
+from typing import Self
 
 from compare_http import Connection
-from launcher import LOOPBACK, Member, Process, check, cluster, needs, start_all, until
-from parts import conda_program, isolated
-
-
-def consul_program() -> Path:
-    return conda_program("consul", "1.7.3")
-
-
-def restart_isolated(*packages: str) -> NoReturn:
-    """Installs Consul and the Debian packages, and runs this script again with `--inside` and only loopback."""
-    needs("iproute2", *packages)
-    consul_program()
-    words = isolated(sys.executable, "-u", *sys.argv, "--inside")
-    os.execvp(words[0], words)
+from launcher import LOOPBACK, Member, Process, check, cluster, start_all, until
+from servers import consul_program
 
 
 def api_port(member: Member) -> int:
@@ -32,7 +18,7 @@ def start_concord() -> list[int]:
     members = cluster([Member(name) for name in "abc"])
     for member in members:
         member.flags += ["--consul-listen", f"{LOOPBACK}:{api_port(member)}"]
-    return [api_port(member.ready(level=4)) for member in start_all(members)]
+    return [api_port(member) for member in start_all(members)]
 
 
 def start_development_agent() -> int:

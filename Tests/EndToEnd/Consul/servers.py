@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import Any, Self
 
 from faults import members_in_namespaces
-from launcher import LOOPBACK, PATIENCE, Member, Process, check, run, until
-from parts import conda_program, start
+from launcher import LOOPBACK, PATIENCE, Member, Process, check, form, leader, run, until
+from packages import conda_program
 
 PORT = 8500
 API = f"{LOOPBACK}:{PORT}"
@@ -18,9 +18,6 @@ HERE = "10.1.9.2"
 
 
 class Server(Member, abc.ABC):
-    @abc.abstractmethod
-    def leads(self) -> bool: ...
-
     @staticmethod
     @abc.abstractmethod
     def gateway(members: Sequence["Server"], host: str, balance: str) -> list[object]:
@@ -30,13 +27,6 @@ class Server(Member, abc.ABC):
 class Concord(Server):
     def launch(self, *flags: str) -> Self:
         return super().launch("--consul-listen", f"{self.host}:{self.port + 3}", "--probe-allow", "10.1.0.0/16", *flags)
-
-    def is_ready(self) -> bool:
-        """A new cluster takes Consul's writes only once it has raised its feature level."""
-        return super().is_ready() and self.get("/v1/status")["feature_level"] >= 4
-
-    def leads(self) -> bool:
-        return bool(self.get("/v1/status")["role"] == "leader")
 
     @staticmethod
     def gateway(members: Sequence[Server], host: str, balance: str) -> list[object]:
@@ -65,6 +55,9 @@ class Consul(Server):
         check(self.process.is_running(), f"{self.name} has exited with {self.process.returncode}")
         return fetch(self.port, "/v1/catalog/nodes", host=self.host)[0] == 200
 
+    def is_raising_level(self) -> bool:
+        return False
+
     def leads(self) -> bool:
         return f'"{self.host}:' in fetch(self.port, "/v1/status/leader", host=self.host)[1]
 
@@ -83,11 +76,6 @@ def agent(name: str, host: str, servers: Sequence[str]) -> list[object]:
             "-hcl=disable_update_check = true", "-retry-interval=1s", *(f"-retry-join={peer}" for peer in servers)]
 
 
-def leader(members: Sequence[Server]) -> Server:
-    running = [member for member in members if member.process.is_running()]
-    return until(lambda: next((member for member in running if member.leads()), None), "a leader")
-
-
 def connect(members: Sequence[Server], host: str, wrapper: Sequence[str], balance: str) -> None:
     """Serves the API on a machine. With the `balance` "first", the leader's death breaks all its connections."""
     head = leader(members)
@@ -99,7 +87,7 @@ def connect(members: Sequence[Server], host: str, wrapper: Sequence[str], balanc
 
 def start_cluster(server: type[Server], balance: str = "roundrobin") -> list[Server]:
     """Starts three members, and connects the caller's machine to them."""
-    members = start(members_in_namespaces(server))
+    members = form(members_in_namespaces(server))
     run("ip", "address", "add", f"{HERE}/32", "dev", "lo")
     connect(members, HERE, [], balance)
     return members

@@ -4,9 +4,9 @@ import time
 from pathlib import Path
 
 from faults import without
-from launcher import Process, check, until
-from parts import conda_program
-from servers import API, Server, call, leader, start_cluster
+from launcher import Process, check, leader, until
+from packages import conda_program
+from servers import API, Server, call, start_cluster
 
 STATE_BYTES = 1_200_000
 # The resource is built in, so no provider is downloaded. A run stays in its provisioner until a file appears.

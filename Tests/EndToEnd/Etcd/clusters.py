@@ -1,4 +1,4 @@
-"""What `kubernetes`, `move`, `operations`, `programs` and `suites` share: clusters of Concord or of etcd 3.5."""
+"""Clusters of Concord or of etcd 3.5."""
 import base64
 import contextlib
 import os
@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Self
 
-from launcher import ROOT, Member, Process, check, concord, needs, run, until
+from launcher import ROOT, Member, Process, check, concord, run
 
 HERE = Path(__file__).resolve().parent
 ETCD_DIRECTORY = Path(os.environ.get("ETCD_DIRECTORY") or ROOT / ".build/etcd").resolve()
@@ -18,7 +18,6 @@ Server = type[Member]
 
 
 def install_etcd() -> None:
-    needs("iproute2")
     run(HERE / "get-etcd", ETCD_DIRECTORY)
 
 
@@ -26,16 +25,18 @@ def encoded(text: str) -> str:
     return base64.b64encode(text.encode()).decode()
 
 
-class Concord(Member):
+class Gateway(Member):
+    def leads(self) -> bool:
+        status = self.call("POST", "/v3/maintenance/status", "{}")
+        return bool(status.get("leader") == status["header"]["member_id"])
+
+
+class Concord(Gateway):
     def launch(self, *flags: str) -> Self:
         return super().launch("--etcd", *flags)
 
-    def is_ready(self) -> bool:
-        """A new cluster serves etcd's protocol only once it has raised its feature level."""
-        return super().is_ready() and self.get("/v1/status")["feature_level"] >= 4
 
-
-class Etcd(Member):
+class Etcd(Gateway):
     """Takes the cluster's members from Concord's flag, and ignores the other flags."""
 
     own_flags: Sequence[str] = ()
@@ -60,20 +61,14 @@ class Etcd(Member):
             "--initial-advertise-peer-urls", f"http://{self.peer}")
         self.start()
 
+    def is_raising_level(self) -> bool:
+        return False
+
     def is_ready(self) -> bool:
         check(self.process.is_running(), f"{self.name} has exited with {self.process.returncode}")
         with contextlib.suppress(OSError):
             return self.ask("GET", "/readyz").status == 200
         return False
-
-
-def leader(members: Sequence[Member]) -> Member:
-    def leads(member: Member) -> bool:
-        status = member.call("POST", "/v3/maintenance/status", "{}")
-        return bool(status.get("leader") == status["header"]["member_id"])
-
-    running = [member for member in members if member.process.is_running()]
-    return until(lambda: next(filter(leads, running), None), "a leader")
 
 
 def prepare_way_back(target: Etcd, *words: object) -> None:

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from launcher import LOOPBACK, Member, Process, check, run, trusting, until, urls
-from parts import conda_program
+from packages import conda_program
 
 PORT = 6443
 SERVER = f"https://{LOOPBACK}:{PORT}"

@@ -249,3 +249,10 @@ class Search:
         results = [result for (_, it), result in self.best.items()
                    if it == measure and (measure != "job" or result.case.clients == 1)]
         return sorted(results, key=lambda result: -result.amount(measure))
+
+
+def is_cheap(case: str) -> bool:
+    """Measures a case, which is given as the search has printed it."""
+    result = confirmed(replay(Case.parse(case)))
+    print(*(result.describe(measure).split(":")[0] for measure in MEASURES), sep=", ")
+    return max(result.excess("turn"), result.excess("memory")) <= 1

@@ -39,7 +39,7 @@ class Server:
     def __init__(self) -> None:
         self.member, self.dns_port = Member(), free_port()
         self.member.flags += ["--admin-socket", self.member.admin_socket, *port_flags(self.member, self.dns_port)]
-        self.member.launch().ready(level=4).require_tokens()
+        self.member.start().require_tokens()
         self.admin = str(self.member.token)
         self.proc = Path(f"/proc/{self.member.process.pid}")
         names = {}
@@ -162,7 +162,7 @@ class Server:
             raise Overworked
 
     def memory(self, field: str) -> float:
-        return int(re.findall(rf"{field}:\s*(\d+)", (self.proc / "status").read_text())[0]) * 1024 / MIB
+        return self.member.process.memory(field) / MIB
 
     def read_turns(self) -> tuple[float, dict[float, int]]:
         """Returns the longest turn, and how many were not longer than each bound, in milliseconds."""

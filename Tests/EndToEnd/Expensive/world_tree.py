@@ -2,10 +2,10 @@
 from collections.abc import Iterable
 from typing import Any
 
+import wire
 from choices import KIB, MIB, Choices, batches, code
 from protocols import Request, http
 from world import World, query, reads, writes
-from ZooKeeper import wire
 
 TRANSACTION_BYTES = 4 * MIB - KIB
 PACKET_BYTES = MIB + 250 * KIB

@@ -1,4 +1,4 @@
-// These tests use the Go package on the secure cluster that ./run has started.
+// These tests use the Go package on the secure cluster that test_package.py has started.
 package tests
 
 import (

@@ -9,11 +9,10 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple, Self
 
-from launcher import PROGRAMS, Member, Process, check, run, until, urls
-from parts import start
+from faults import add_host, member_in_namespace
+from launcher import PROGRAMS, Member, Process, check, form_secure, run, until, urls
 from support import CALM
 
-AGENT_LEVEL = 5
 CONSUL, NATIVE = "http://127.0.0.1:8500", "http://127.0.0.1:7400"
 RIGHTS = {
     "agent": "services:admin:/@machines/,services:write:/,leases:write",
@@ -22,25 +21,8 @@ RIGHTS = {
 }
 
 
-def namespace(name: str, number: int) -> str:
-    """Creates a namespace behind the router, and returns its address."""
-    host, router = f"10.1.{number}.2", f"10.1.{number}.1"
-    Path("/proc/sys/net/ipv4/ip_forward").write_text("1")
-    for command in [f"netns add {name}", f"link add to-{name} type veth peer name eth0 netns {name}",
-                    f"address add {router}/24 dev to-{name}", f"link set to-{name} up",
-                    f"-n {name} address add {host}/24 dev eth0", f"-n {name} link set eth0 up",
-                    f"-n {name} link set lo up", f"-n {name} route add default via {router}"]:
-        run("ip", *command.split())
-    return host
-
-
 def secure_member(name: str, number: int, flags: Sequence[str] = CALM) -> Member:
-    Path("secret").write_text("the secret of a cluster in namespaces")
-    Path("secret").chmod(0o600)
-    member = Member(name, namespace(name, number), 7400, [*flags, "--cluster-secret-file", "secret"])
-    member.with_certificate()
-    member.wrapper = ["ip", "netns", "exec", name]
-    return member
+    return member_in_namespace(Member, name, number, *flags).with_certificate()
 
 
 def secure_cluster(names: str = "abc", programs: Path = PROGRAMS, flags: Sequence[str] = CALM) -> list[Member]:
@@ -48,11 +30,7 @@ def secure_cluster(names: str = "abc", programs: Path = PROGRAMS, flags: Sequenc
     members = [secure_member(name, number, flags) for number, name in enumerate(names)]
     for member in members:
         member.programs = programs
-    members = start(members)
-    first = members[0].require_tokens()
-    for member in members:
-        member.token = first.token
-        member.ready(AGENT_LEVEL)
+    first = form_secure(members)[0]
     for name, rights in RIGHTS.items():
         first.concord("role", "set", name, "--allow", rights)
         first.concord("token", "create", name, "--role", name, "--out", f"{name}.token")
@@ -88,10 +66,10 @@ class Machine:
     programs = PROGRAMS
 
     def __init__(self, name: str, number: int, members: Sequence[Member], *flags: str) -> None:
-        self.name, self.host = name, namespace(name, number)
+        self.name, (self.host, inside) = name, add_host(name, number)
         self.reboot()
         script = f'hostname {name}; mount --bind {name}.boot /proc/sys/kernel/random/boot_id; exec "$@"'
-        self.wrapper = ["ip", "netns", "exec", name, "unshare", "--uts", "sh", "-c", script, "-"]
+        self.wrapper = [*inside, "unshare", "--uts", "sh", "-c", script, "-"]
         self.folder = Path(f"{name}.d")
         self.folder.mkdir()
         self.flags = ["--members", urls(members), "--tls-ca", "pki/ca.crt", "--token-file", "agent.token",

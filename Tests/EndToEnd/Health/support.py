@@ -1,20 +1,18 @@
-"""Clusters, backends and lists for the parts of `run`. A part has its own network, so all ports are fixed."""
+"""Clusters, backends and lists for the parts. A part has its own network, so all ports are fixed."""
 import http.server
 import json
 import ssl
 import sys
 import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from launcher import LOOPBACK, PATIENCE, Member, Process, check, cluster, needs, run, start_all, until
+from launcher import LOOPBACK, PATIENCE, Member, Process, check, cluster, equal, run, until
 
 Document = dict[str, Any]
 
-# The feature level of health checks.
-LEVEL = 4
 SCHEDULE = {"interval": "1s", "timeout": "500ms", "fall": 3, "rise": 2}
 # The parts share the processors. A longer election timeout keeps a leader in place until a part moves it.
 CALM = ["--election-timeout", "2s"]
@@ -28,24 +26,9 @@ def bound(interval: float = 1, timeout: float = 0.5, fall: int = 3) -> float:
     return (fall + 1) * (interval + 2 * timeout)
 
 
-def isolate() -> None:
-    """Gives the new namespaces a loopback interface, and their own /run and host names."""
-    run("ip", "link", "set", "lo", "up")
-    run("mount", "-t", "tmpfs", "private", "/run")
-    for name, text in [("hosts", f"{LOOPBACK} localhost\n"), ("resolv.conf", f"nameserver {LOOPBACK}\n")]:
-        Path(name).write_text(text)
-        # A link into /run now leads nowhere, and without the file the resolver asks loopback too.
-        if Path("/etc", name).exists():
-            run("mount", "--bind", name, f"/etc/{name}")
-
-
 def name_host(name: str, address: str) -> None:
     with Path("hosts").open("a") as hosts:
         hosts.write(f"{address} {name}\n")
-
-
-def equal(found: object, expected: object, what: str) -> None:
-    check(found == expected, f"{what}: expected {expected}, found {found}")
 
 
 def becomes(read: Callable[[], object], expected: object, what: str, seconds: float = PATIENCE,
@@ -75,26 +58,12 @@ def founders(*flags: str, names: str = "abc") -> list[Member]:
                     for index, name in enumerate(names)])
 
 
-def started(members: Sequence[Member]) -> list[Member]:
-    """Returns the members once they all accept health checks, the leader first."""
-    return [member.ready(LEVEL) for member in start_all(members)]
-
-
 def status(member: Member, field: str) -> Any:
     return member.get("/v1/status")[field]
 
 
-def leader(members: Sequence[Member]) -> Member:
-    running = [member for member in members if member.process.is_running()]
-    return until(lambda: next((member for member in running if status(member, "role") == "leader"), None), "a leader")
-
-
 def revision(member: Member) -> int:
     return int(member.get("/v1/services")["revision"])
-
-
-def needs_dig() -> None:
-    needs("bind9-dnsutils", unless="/usr/bin/dig")
 
 
 def dig(*query: str, server: str = LOOPBACK, port: int = 8600) -> list[str]:

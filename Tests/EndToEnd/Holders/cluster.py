@@ -1,6 +1,5 @@
 """Members and proxies on fixed ports, in the private network of one test."""
 import contextlib
-import os
 import shutil
 import signal
 import socket
@@ -10,7 +9,6 @@ from pathlib import Path
 import launcher
 from launcher import LOOPBACK, PROGRAMS, Process, cluster, run, until
 
-OLD = os.environ.get('CONCORD_OLD_BIN')
 # Other tests compete for the processor, which must not cause elections.
 TIMING = ['--heartbeat', '100ms', '--election-timeout', '1s']
 
@@ -24,9 +22,6 @@ def accepts(address):
 class Member(launcher.Member):
     def __init__(self, name='a', host=LOOPBACK, port=7400, flags=(), programs=PROGRAMS):
         super().__init__(name, host, port, ['--admin-socket', f'{name}.socket', *TIMING, *flags], programs)
-
-    def ready(self, level=3):
-        return super().ready(level)
 
     def wipe(self):
         self.stop(signal.SIGKILL)

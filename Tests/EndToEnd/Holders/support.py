@@ -8,7 +8,7 @@ import socket
 import unittest
 
 from cluster import Member
-from launcher import PROGRAMS, Process, show_ends, until
+from launcher import PROGRAMS, Process, run, until
 from processes import Job
 
 # A holder survives a stall of 7/15 of this, and its jobs must be killed within the last eighth.
@@ -55,18 +55,18 @@ class Case(unittest.TestCase):
                 setattr(cls, name, None)
 
     def run(self, result=None):
-        assert 'HOLDERS_SCRATCH' in os.environ, 'start these tests with Tests/EndToEnd/Holders/run'
-        os.chdir(os.environ['HOLDERS_SCRATCH'])
+        assert os.getppid() == 1, 'start these tests with Tests/EndToEnd/run'
+        # The data is in memory, so a busy disk costs no lease.
+        os.mkdir('memory')
+        run('mount', '-t', 'tmpfs', 'scratch', 'memory')
+        os.chdir('memory')
         socket.sethostname(HOST)
         resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
         # A shell that starts `run` in the background makes all descendants ignore these.
         for number in signal.SIGINT, signal.SIGQUIT:
             signal.signal(number, signal.SIG_DFL)
         with socket.create_server(('127.0.0.1', SERVICE_PORT)):
-            result = super().run(result)
-        if not result.wasSuccessful():
-            show_ends('*.job')
-        return result
+            return super().run(result)
 
     def setUp(self):
         self.member = Member().start()

@@ -94,25 +94,6 @@ class FirstRequests(Case):
         [(_, status, _)] = first_requests(three_members()[0], [('POST', '/v1/leases?timeout=1s', {'ttl': '10s'})])
         self.assertEqual(status, 503)
 
-    def test_a_cluster_that_is_held_at_level_2_refuses_them(self):
-        member = Member(flags=['--feature-level-max', '2'])
-        for _ in range(2):
-            [(_, status, problem)] = first_requests(member, [GRANT])
-            self.assertEqual((status, problem['code']), (409, 'conflict'))
-            self.assertIn('feature level', problem['detail'])
-            member.ready(level=2)
-            self.assertEqual(member.ask(*GRANT).status, 409)
-            member.stop()
-
-    def test_a_cluster_that_is_held_at_level_3_grants_leases_and_evicts_none(self):
-        member = Member(flags=['--feature-level-max', '3']).start()
-        lease = member.take(PATH, headers={'Concord-Process': 'host=one&pid=1'})
-        self.assertIsNone(member.holder(PATH).get('process'))
-        refusal = member.ask('POST', f'/v1/leases/{lease}/evict')
-        self.assertEqual(refusal.status, 409)
-        self.assertIn('feature level', refusal.body['detail'])
-        member.call('POST', f'/v1/leases/{lease}/keepalive')
-
     def test_no_page_polls_the_feature_level(self):
         pages = [ROOT / 'README.md', *(ROOT / 'docs').rglob('*.md')]
         loop = re.compile(r'until curl.*/v1/version.*feature_level')

@@ -44,7 +44,7 @@ class Limits(Case):
 class Elections(Case):
     def setUp(self):
         self.members = start_all(three_members())
-        self.member = self.members[0].ready(level=5)
+        self.member = self.members[0]
 
     def test_a_hold_ends_on_time_although_the_leader_moves(self):
         began = time.monotonic()

@@ -96,10 +96,8 @@ class Node:
     def __init__(self):
         self.pods, self.created, self.published, self.lock = {}, {}, {}, threading.Lock()
         self.ready = []
-        run('sh', '-ec', '''mount -t tmpfs none /run; ip link set lo up; ip link add pods address 02:00:00:00:00:01 \
-            type bridge; ip address add 10.9.0.1/24 dev pods; ip link set pods up''')
-        Path('hosts').touch()
-        run('mount', '--bind', 'hosts', '/etc/hosts')
+        run('sh', '-ec', '''ip link add pods address 02:00:00:00:00:01 type bridge
+            ip address add 10.9.0.1/24 dev pods; ip link set pods up''')
         self.publish([])
 
     def publish(self, ready):

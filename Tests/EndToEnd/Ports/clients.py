@@ -10,7 +10,7 @@ from collections import deque
 from typing import ClassVar, NamedTuple, Self
 
 from launcher import LOOPBACK, PATIENCE, Member, check
-from ZooKeeper.wire import CODES, Long, encode
+from wire import CODES, encode, greeting
 
 
 class Result(enum.Enum):
@@ -234,7 +234,7 @@ class ZooKeeper(Client):
     def lease(self, seconds: int) -> Self:
         self.count = 0
         self.unanswered: deque[tuple[int, str]] = deque()
-        self.socket.sendall(encode(encode((0, Long(0), seconds * 1000, Long(0), bytes(16), False))))
+        self.socket.sendall(greeting(seconds * 1000))
         while not (packet := self.packet()):
             if not self.fill():
                 raise ConnectionError("the member gave no session")

@@ -1,7 +1,7 @@
 """Members with every port open, and ways to observe them from outside."""
 import contextlib
+import functools
 import os
-import re
 import signal
 import socket
 import sys
@@ -22,13 +22,15 @@ QUEUE_REFUSALS = 'concord_overload_refusals_total{reason="queue"}'
 # Neither a busy machine nor the pauses that the claims inject may cause an election.
 PATIENT = ["--heartbeat", "100ms", "--election-timeout", "3s"]
 
-Claim = Callable[[Port], None]
-CLAIMS: list[Claim] = []
+CLAIMS: defaultdict[str, list[Callable[[], None]]] = defaultdict(list)
 
 
-def claim(function: Claim) -> Claim:
-    """Registers a function that runs once for each port, in a sandbox of its own."""
-    CLAIMS.append(function)
+def claim(function: Callable[[Port], None]) -> Callable[[Port], None]:
+    """Makes a case of the function for each port, in the list of its module."""
+    for port in PORTS:
+        case = functools.partial(function, port)
+        case.__name__ = f"{port.name}.{function.__name__}"
+        CLAIMS[function.__module__].append(case)
     return function
 
 
@@ -45,8 +47,7 @@ def new_member(*flags: str, name: str = "a") -> Member:
 
 def start_three(*flags: str) -> list[Member]:
     """Returns the leader first."""
-    members = start_all(cluster([new_member(*flags, name=name) for name in "abc"]))
-    return [member.ready(level=4) for member in members]
+    return start_all(cluster([new_member(*flags, name=name) for name in "abc"]))
 
 
 def create(member: Member, paths: Sequence[str]) -> None:
@@ -70,14 +71,10 @@ def terms(members: Sequence[Member]) -> list[float]:
     return [metrics(member)["concord_raft_term"] for member in members]
 
 
-def resident_peak(member: Member) -> int:
-    [kibibytes] = re.findall(r"VmHWM:\s*(\d+)", Path(f"/proc/{member.process.pid}/status").read_text())
-    return int(kibibytes) * 1024
-
-
 def check_memory(members: Sequence[Member]) -> None:
     for member in members:
-        check(resident_peak(member) < RESIDENT_MAX, f"{member.name} has used {resident_peak(member) // MIB} MiB")
+        peak = member.process.memory()
+        check(peak < RESIDENT_MAX, f"{member.name} has used {peak // MIB} MiB")
 
 
 def still_open(clients: Sequence[Client]) -> list[Client]:

@@ -38,7 +38,7 @@ def nginx(port, http):
     home.mkdir()
     paths = ''.join(f'{kind}_temp_path {home}/{kind};' for kind in ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'])
     (home / 'nginx.conf').write_text(f'''
-        daemon off; master_process off; pid {home}/pid; error_log stderr; events {{}}
+        daemon off; user root; master_process off; pid {home}/pid; error_log stderr; events {{}}
         http {{ access_log off; {paths} gzip on; gzip_types *; gzip_min_length 0;\n{http}\n}}''')
     return listening(Process('nginx', ['/usr/sbin/nginx', '-e', 'stderr', '-c', home / 'nginx.conf']), port)
 

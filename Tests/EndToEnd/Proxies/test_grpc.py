@@ -14,8 +14,7 @@ class GRPCTests(unittest.TestCase):
         Path('concord-ca.crt').write_bytes(Path('pki/ca.crt').read_bytes())
         members = [Member(name, flags=['--etcd']) for name in 'abc']
         members = cluster([member.with_certificate() for member in members] if has_tls else members)
-        for member in start_all(members):
-            member.ready(level=4)
+        start_all(members)
         port = free_port()
         text = proxies.from_guide('grpc', port, members)
         if not has_tls:

@@ -20,8 +20,7 @@ class ThroughProxy:
         cls.url = f'https://{LOOPBACK}:{port}/concord'
         members = cluster([Member(name, flags=[*FLAGS, '--allowed-origin', cls.url]) for name in 'abc'])
         cls.members, cls.member = dict(zip('abc', members)), members[0]
-        for member in start_all(members):
-            member.ready(level=4)
+        start_all(members)
         proxies.certify()
         cls.start_proxy(port, members)
         cls.tool = ['--endpoints', cls.url, '--ca-file', 'pki/ca.crt']

@@ -1,8 +1,6 @@
 """A cluster of real members with TLS and tokens, which the tests of one process share."""
 
 import asyncio
-import atexit
-import contextlib
 import functools
 import logging
 import os
@@ -15,29 +13,17 @@ import launcher
 for name in [name for name in os.environ if name.startswith("CONCORD_")]:
     del os.environ[name]
 logging.getLogger("concord").addHandler(logging.NullHandler())
+programs = launcher.PROGRAMS
 
 
 @functools.cache
 def members(count):
-    stack = contextlib.ExitStack()
-    stack.enter_context(launcher.sandbox())
-    atexit.register(stack.close)
-    Path("secret").write_text(os.urandom(32).hex())
-    Path("secret").chmod(0o600)
-    flags = ["--cluster-secret-file", "secret", "--election-timeout", "1s"]
-    founders = [launcher.Member(name, flags=flags).with_certificate("--host", "localhost") for name in "abc"[:count]]
-    for member in launcher.cluster(founders):
-        member.launch()
-    for member in founders:
-        member.ready()
-    token = founders[0].require_tokens().token
-    for member in founders:
-        member.token = token
-    variables = {
-        "CONCORD_ENDPOINTS": ",".join(f"{member.host}:{member.port}" for member in founders),
-        "CONCORD_CA_FILE": os.path.abspath("pki/ca.crt"),
-        "CONCORD_TOKEN_FILE": os.path.abspath("admin.token"),
-    }
+    flags = [*launcher.secret_flags(), "--election-timeout", "1s"]
+    founders = [launcher.Member(name, flags=flags, programs=programs) for name in "abc"[:count]]
+    launcher.form_secure([member.with_certificate("--host", "localhost") for member in founders])
+    variables = launcher.client_settings(founders)
+    # An endpoint without a scheme takes https from the authority's file.
+    variables["CONCORD_ENDPOINTS"] = variables["CONCORD_ENDPOINTS"].replace("https://", "")
     os.environ.update(variables)
     launcher.ENVIRONMENT.update(variables)
     return founders
@@ -59,13 +45,6 @@ class Real(unittest.TestCase):
         self.path = f"/{self.name}"
         self.client = self.enterContext(concord.Client())
         self.tasks = concord.AsyncClient()
-
-    def run(self, result):
-        """Shows what the members and other processes have written if the test fails."""
-        before = len(result.errors) + len(result.failures)
-        super().run(result)
-        if len(result.errors) + len(result.failures) > before:
-            launcher.show_ends()
 
     def limited_token(self, rights):
         launcher.concord("role", "set", self.name, "--allow", rights)

@@ -5,6 +5,7 @@ import re
 import shutil
 import signal
 import sys
+import tomllib
 import urllib.request
 from pathlib import Path
 
@@ -35,8 +36,15 @@ AFTER_THE_GUIDE = """
 asyncio.run(bill(concord.AsyncClient()))
 assert calls == ["send", "send", "lead", "report", "settle"] and ran and result.succeeded and leader is None
 """
+# pip builds the package with the wheels in this directory, because a case has no network.
+WHEELS = ROOT / ".build/wheels"
 
 ENVIRONMENT.pop("PYTHONPATH", None)
+
+
+def install():
+    required = tomllib.loads((ROOT / PACKAGE / "pyproject.toml").read_text())["build-system"]["requires"]
+    pip("download", "--dest", WHEELS, *required)
 
 
 def blocks(page):
@@ -48,6 +56,10 @@ def pip(*words):
 
 
 class Installed(Real):
+    def setUp(self):
+        super().setUp()
+        ENVIRONMENT.update(PIP_NO_INDEX="1", PIP_FIND_LINKS=str(WHEELS))
+
     def install(self, source):
         """Returns the interpreter of a new environment that has only the package."""
         run(sys.executable, "-m", "venv", "--without-pip", self.name)

@@ -1,17 +1,14 @@
 """A member with TLS, tokens and every protocol, and what each protocol's clients read from it."""
 import base64
 import http.client
-import subprocess
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from launcher import ENVIRONMENT, LOOPBACK, PROGRAMS, Member, ask, check, free_port, trusting
-from ZooKeeper import wire
+from launcher import LOOPBACK, Member, ask, check, free_port, trusting, typed
+from wire import Session
 
 ACL = list[tuple[int, str, str]]
-OPEN: ACL = [(31, "world", "anyone")]
 SECRET: ACL = [(31, "digest", "ann:7RJfAeIvrl4zdj6sS2fXrQHDvHM=")]
-EPHEMERAL, SEQUENTIAL = 1, 2
 
 
 class Key(NamedTuple):
@@ -28,45 +25,25 @@ def encoded(data: bytes) -> str:
     return base64.b64encode(data).decode()
 
 
-class Session:
-    def __init__(self, port: int, token: str) -> None:
-        self.link: Any = wire.Connection(LOOPBACK, port)  # type: ignore[no-untyped-call]
-        self.link.handshake(0, 600_000, 0, bytes(16))
-        self.call("auth", 0, "digest", f"test:{token}")
-
-    def attempt(self, name: str, *fields: object) -> Any:
-        request: Any = wire.Request(name, *fields)  # type: ignore[no-untyped-call]
-        self.link.send(request.packet(1))
-        return self.link.receive(name)[1]
-
-    def call(self, name: str, *fields: object) -> Any:
-        reply = self.attempt(name, *fields)
-        check(getattr(reply, "error", reply) == "ok", f"{name} {fields}: {reply}")
-        return reply.body
-
-    def create(self, path: str, value: bytes = b"", acl: ACL = OPEN, mode: int = 0) -> str:
-        return str(self.call("create", path, value, acl, mode)[0])
-
-
 class Server(Member):
-    def __init__(self, *flags: str, programs: Path = PROGRAMS) -> None:
-        super().__init__(programs=programs)
+    def __init__(self) -> None:
+        super().__init__()
         self.plain_port = free_port()
         self.flags += ["--etcd", "--consul-listen", f"{LOOPBACK}:{self.port + 3}", "--zookeeper-session-max", "10m",
                        "--zookeeper-plain-listen", f"{LOOPBACK}:{self.plain_port}"]
-        self.with_zookeeper().with_certificate().launch(*flags).ready(level=5).require_tokens()
+        self.with_zookeeper().with_certificate().start().require_tokens()
         self.concord("role", "set", "anonymous", "--allow", "leases:write")
         self.links: dict[int, http.client.HTTPSConnection] = {}
         self.zookeeper = self.session()
         self.stranger_token = self.make_token("stranger", "kv:write:/", "leases:write")
 
     def session(self, token: str | None = None) -> Session:
-        return Session(self.plain_port, token or self.token or "")
+        return Session(self.plain_port, f"test:{token or self.token}", 600_000)
 
-    def restart(self, level: int = 6) -> None:
+    def restart(self) -> None:
         self.process.kill()
         self.links = {}
-        self.launch().ready(level)
+        self.start()
         self.zookeeper = self.session()
 
     def make_token(self, name: str, *rights: str) -> str:
@@ -76,12 +53,10 @@ class Server(Member):
 
     def type(self, *words: object, token: str = "admin", code: int = 0) -> str:
         """Returns all that the command line prints."""
-        line: list[object] = [PROGRAMS / "concord", "-e", self.url, "--ca-file", "pki/ca.crt"]
-        line += ["--token-file", f"{token}.token", *words]
-        result = subprocess.run([str(word) for word in line], env=ENVIRONMENT, stdin=subprocess.DEVNULL, text=True,
-                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False, timeout=150)
-        check(result.returncode == code, f"{words} exited with {result.returncode}: {result.stdout}")
-        return result.stdout
+        result = typed([self], *words, token=token)
+        said = result.stdout + result.stderr
+        check(result.returncode == code, f"{words} exited with {result.returncode}: {said}")
+        return said
 
     def send(self, method: str, target: str, body: Any = None, port: int = 0) -> Any:
         """Returns the body of a success, and None if there is no such key."""

@@ -5,7 +5,8 @@ import socket
 import subprocess
 from pathlib import Path
 
-from launcher import ENVIRONMENT, LOOPBACK, ROOT, Process, check, free_port, unpack, until
+from launcher import ENVIRONMENT, LOOPBACK, ROOT, Process, check, free_port, until
+from packages import unpack
 
 REALM = "CONCORD.TEST"
 PROGRAMS = ROOT / ".build/kerberos"
@@ -14,12 +15,15 @@ PACKAGES = ["krb5-kdc", "krb5-admin-server", "krb5-user", "libkadm5srv-mit12", "
             "libkrb5support0", "libgssapi-krb5-2"]
 
 
+def install():
+    if not (PROGRAMS / "usr/sbin/krb5kdc").exists():
+        unpack(PROGRAMS, lambda: PACKAGES)
+
+
 class Realm:
     """Keeps all of its files in the current directory, and points every later process there."""
 
     def __init__(self):
-        if not (PROGRAMS / "usr/sbin/krb5kdc").exists():
-            unpack(PROGRAMS, lambda: PACKAGES)
         libraries = next(PROGRAMS.glob("usr/lib/*-linux-gnu"))
         here, port = Path.cwd(), free_port()
         self.configuration = here / "krb5.conf"

@@ -1,13 +1,11 @@
-"""The servers of the scripts in this directory: a Concord cluster of three, or Debian's ZooKeeper."""
-import argparse
+"""The servers of the parts: a Concord cluster of three, or Debian's ZooKeeper."""
 import contextlib
 import json
-import shutil
 import socket
 import urllib.request
 from pathlib import Path
 
-from launcher import LOOPBACK, Member, Process, check, cluster, free_port, needs, until
+from launcher import LOOPBACK, Member, Process, check, cluster, free_port, until
 
 JARS = Path("/usr/share/java")
 SMALL_JVM = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
@@ -18,13 +16,6 @@ def http_get(url):
     with contextlib.suppress(OSError, ValueError):
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=10) as response:
             return json.load(response)
-
-
-def option_parser(description):
-    parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--zookeeper", action="store_true", help="use Debian's ZooKeeper in place of Concord")
-    parser.add_argument("--keep", action="store_true", help="keep the directory with the logs and the data")
-    return parser
 
 
 class ZooKeeperServer:
@@ -80,8 +71,6 @@ def start_concord(*flags):
 
 def start_zookeeper(size, name="zookeeper", jaas_file=None, properties=(), heap="512m"):
     """Starts ZooKeeper with TTL nodes enabled, and without its sweep of containers and TTL nodes."""
-    needs("default-jre-headless", unless=shutil.which("java"))
-    needs("libzookeeper-java", unless=JARS / "zookeeper.jar")
     numbers = range(1, size + 1)
     peers = [f"server.{number}={LOOPBACK}:{free_port()}:{free_port()}" for number in numbers if size > 1]
     properties = [*properties, "zookeeper.extendedTypesEnabled=true", f"znode.container.checkIntervalMs={2**31 - 1}"]
@@ -103,6 +92,6 @@ def start_zookeeper(size, name="zookeeper", jaas_file=None, properties=(), heap=
     return Ensemble(servers)
 
 
-def start_ensemble(options):
-    """Starts three members of the service that the options name."""
-    return start_zookeeper(3) if options.zookeeper else start_concord()
+def start_ensemble(original):
+    """Starts three members of Concord, or with --original those of ZooKeeper."""
+    return start_zookeeper(3) if original else start_concord()

@@ -1,12 +1,10 @@
-"""What `import` and `move` share: a client that writes and reads whole trees."""
+"""A client that writes and reads whole trees."""
 import base64
 import hashlib
-from collections.abc import Sequence
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-from launcher import LOOPBACK, check
-from wire import CLOSED, Connection, Request, Stat
+from wire import OPEN, WINDOW, Request, Session, Stat
 
 ACL = list[tuple[int, str, str]]
 
@@ -16,10 +14,7 @@ def digest(credentials: str) -> str:
 
 
 CREDENTIALS = "admin:secret"
-OPEN = [(31, "world", "anyone")]
 PRIVATE = [(31, "digest", digest(CREDENTIALS))]
-EPHEMERAL, SEQUENTIAL, CONTAINER, TTL = 1, 2, 4, 5
-WINDOW = 200
 
 
 class Node(NamedTuple):
@@ -30,28 +25,14 @@ class Node(NamedTuple):
     stat: Stat
 
 
-class Client:
+class Client(Session):
     def __init__(self, port: int, credentials: str = CREDENTIALS, milliseconds: int = 40_000) -> None:
-        self.connection = Connection(LOOPBACK, port)
-        check(self.connection.handshake(0, milliseconds, 0, bytes(16)) != CLOSED, f"port {port} refused a session")
-        self.run([Request("auth", 0, "digest", credentials)])
-        self.run([Request("sync", "/")])
+        super().__init__(port, credentials, milliseconds)
+        self.call("sync", "/")
 
-    def run(self, requests: Sequence[Request], errors: Sequence[str] = ()) -> list[Any]:
-        """Returns the bodies of the replies, which must all succeed or have one of the errors."""
-        bodies = []
-        for start in range(0, len(requests), WINDOW):
-            window = requests[start : start + WINDOW]
-            self.connection.send(b"".join(request.packet(xid) for xid, request in enumerate(window, start + 1)))
-            for request in window:
-                _, reply = self.connection.receive(request.name)
-                check(reply != CLOSED and reply.error in ("ok", *errors), f"{request} failed: {reply}")
-                bodies.append(reply.body)
-        return bodies
-
-    def close(self) -> None:
-        self.run([Request("closeSession")])
-        self.connection.close()
+    def end(self) -> None:
+        self.call("closeSession")
+        self.close()
 
     def tree(self, top: str = "/", with_zxids: bool = False) -> dict[str, Node]:
         """Returns what an import must keep of each node. A node that goes meanwhile is left out."""

@@ -8,8 +8,9 @@ import tempfile
 from pathlib import Path
 
 from clusters import ETCD_PROGRAMS, HERE, Concord, Server, install_etcd
-from launcher import PROGRAMS, ROOT, needs, run, virtual_environment
-from parts import isolated, start
+from isolation import isolated
+from launcher import PROGRAMS, ROOT, form, run
+from packages import needs, virtual_environment
 
 BUILD = ROOT / ".build/etcd-suites"
 ZOOKEEPER_SUITES = HERE.parent / "ZooKeeper/Suites"
@@ -42,9 +43,7 @@ def etcd3_python() -> Path:
 
 def install() -> None:
     install_etcd()
-    needs("curl", "golang-go")
-    needs("procps", unless="/usr/bin/pgrep")
-    needs("golang-etcd-server-dev", unless=GO_SOURCES)
+    needs("curl", "golang-go", "procps", "golang-etcd-server-dev")
     openstack_python()
     python = etcd3_python()
     if not (BUILD / "etcd3-0.12.0").exists():
@@ -62,7 +61,7 @@ def environment(**variables: str) -> dict[str, str]:
 
 def pytest(server: Server, python: Path, *tests: str, **variables: str) -> Outcomes:
     """The suites expect port 2379. python-etcd3 finds the members by name, and pauses all but the first."""
-    start([server(f"pifpaf{number}", port=2379 + 10 * number) for number in range(3)])
+    form([server(f"pifpaf{number}", port=2379 + 10 * number) for number in range(3)])
     options = ["-v", "-ra", f"--timeout={TEST_SECONDS_MAX}", "-p", "record_outcomes", "-p", "no:cacheprovider"]
     variables = environment(PYTHONPATH=str(ZOOKEEPER_SUITES), OUTCOMES="outcomes.json", **variables)
     subprocess.run([python, "-m", "pytest", *options, *tests], env=variables, check=False)

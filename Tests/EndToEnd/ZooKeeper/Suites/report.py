@@ -9,7 +9,7 @@ from pathlib import Path
 
 PERCENT_MIN = 95
 TITLES = {"kazoo": "kazoo", "go": "go-zookeeper", "tooz": "tooz"}
-MARKER = "<!-- Tests/EndToEnd/ZooKeeper/Suites/run writes the rest of this page. -->\n"
+MARKER = "<!-- The part suites of Tests/EndToEnd/ZooKeeper writes the rest of this page. -->\n"
 
 
 @dataclass

@@ -1,8 +1,4 @@
-"""Runs one suite against one server, in namespaces of its own.
-
-The suites use fixed ports, and ZooKeeper listens on every address, so the network namespace has only loopback. The
-process namespace ends any server that a failed test leaves behind.
-"""
+"""Runs the suite that its argument names, against the server that `environment` has chosen."""
 import contextlib
 import json
 import os
@@ -22,19 +18,6 @@ TEST_SECONDS_MAX = 180  # The limit in kazoo's pyproject.toml.
 # kazoo configures ZooKeeper with Netty and TLS, which need more jars than Debian's manifest lists.
 JARS = ["zookeeper", "netty-codec", "netty-resolver", "netty-transport-native-unix-common"]
 CLASSPATH = ":".join([str(BUILD / "classes"), *(f"/usr/share/java/{jar}.jar" for jar in JARS)])
-
-
-def run(suite, server, concordd, log):
-    """Returns each test's outcome by name, or None if the suite did not run to its end."""
-    with tempfile.TemporaryDirectory() as scratch, log.open("w") as output:
-        outcomes = Path(scratch, "outcomes.json")
-        variables = environment(server, concordd) | {"HOME": scratch, "TMPDIR": scratch, "OUTCOMES": str(outcomes)}
-        isolated = ["unshare", "--map-root-user", "--net", "--ipc", "--mount-proc", "--pid", "--kill-child"]
-        # The shell stays as the first process, which has to reap orphans.
-        shell = ["bash", "-c", 'ip link set lo up && "$@"; exit', "-"]
-        command = [*isolated, *shell, BUILD / "venv/bin/python", __file__, suite]
-        subprocess.run(command, cwd=scratch, env=variables, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
-        return json.loads(outcomes.read_text()) if outcomes.exists() else None
 
 
 def environment(server, concordd):

@@ -1,0 +1,26 @@
+"""The doctor tells of agents that are locked out."""
+from pathlib import Path
+
+from advice import curing
+from launcher import PROGRAMS, Process, check, concord, free_port, until, urls
+from operated import Cluster
+
+
+def main() -> None:
+    secure = Cluster()
+    rights = ["services:admin:/@machines/", "leases:write"]
+    secure.add_token("agent", ",".join(rights))
+    Process("agent", [PROGRAMS / "concordd", "agent", "--members", urls(secure.members), "--name", "web", "--ttl", "2s",
+                      "--tls-ca", "pki/ca.crt", "--token-file", "agent.token", "--listen", f"127.0.0.1:{free_port()}",
+                      "--consul-listen", "off", "--dns-listen", "off"])
+    until(lambda: "alive" in secure.type("machines", "list"), "the machine is attached")
+    check("The cluster is healthy" in secure.type("doctor"), "a living agent is a finding")
+    said = concord("doctor", "--socket", secure.members[0].admin_socket)
+    check("No read could be tried at b" in said and "healthy" not in said, said)
+    secure.type("token", "revoke", "agent")
+    with curing(secure.findings, "machines_silent", "1 of 1 machines", "token"):
+        secure.type("doctor", code=1)
+        secure.add_token("renewed", ",".join(rights))
+        Path("renewed.token").replace("agent.token")
+    secure.is_well()
+    print("agents that are locked out are named, until they have a token again")

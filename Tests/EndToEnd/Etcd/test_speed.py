@@ -1,0 +1,11 @@
+"""Measures writes, linearizable reads and the memory of a million keys beside etcd 3.5, with etcd's Go client.
+
+Words: [--seconds N] [--rounds N] [--keys N] [--headline]
+"""
+import drivers
+
+install = drivers.install
+
+
+def main(*words: str) -> bool:
+    return drivers.drive("bench", *words)

@@ -15,7 +15,7 @@ struct GoldenFile {
     let name: String
     let examples: [Example]
 
-    private static let directory = URL(fileURLWithPath: #filePath)
+    static let directory = URL(fileURLWithPath: #filePath)
         .deletingLastPathComponent().deletingLastPathComponent().appendingPathComponent("Golden")
 
     init(_ name: String) throws {

@@ -5,7 +5,7 @@ import Testing
 
 /// Golden tests for the log formats: operations, commands, batches and entries.
 @Suite struct LogGoldenTests {
-    private static let operations: [(name: String, value: ConcordModel.Operation)] =
+    static let operations: [(name: String, value: ConcordModel.Operation)] =
         [
             ("put", .put(PutOperation(key: Key(text: "/a"), value: [1, 2, 3]))),
             (

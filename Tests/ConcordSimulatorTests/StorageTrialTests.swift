@@ -10,6 +10,18 @@ import Testing
         }
     }
 
+    @Test func `no zeroed sector is lost in silence once a write or a record of the end has followed it`() {
+        var counts = StorageTrial.Counts()
+        for seed: UInt64 in 1...Sweep.size(200, short: 40) {
+            var trial = StorageTrial(seed: seed, zeroesSectors: true)
+            trial.run()
+            #expect(trial.problems.isEmpty, "seed \(seed): \(trial.problems.joined(separator: "; "))")
+            counts.endsLost += trial.counts.endsLost
+            counts.damageCut += trial.counts.damageCut
+        }
+        #expect(counts.endsLost > 10 && counts.damageCut > 10, "\(counts)")
+    }
+
     @Test func `trials cover snapshots, log release and bit rot`() {
         var counts = StorageTrial.Counts()
         for seed: UInt64 in 1...200 {

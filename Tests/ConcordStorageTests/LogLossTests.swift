@@ -3,58 +3,10 @@ import ConcordSimulator
 import ConcordStorage
 import Testing
 
-/// The data directory of a cluster member, with the following log (segment, block and entries):
-///
-///     log 1   0: 1...3 of term 1         one block
-///             1: 4...9 of term 1         three blocks
-///             4: 10...11 of term 2       one block
-///             5: 12 of term 2            one block, the last group
-private struct Member {
-    static let file = "log-0000000000000001"
-    static let groups: [(blocks: Range<Int>, first: UInt64)] = [(0..<1, 1), (1..<4, 4), (4..<5, 10), (5..<6, 12)]
-
-    let disk = SimulatedDisk(seed: 3)
-    let contents: [String: [UInt8]]
-    let entries: [Entry]
-
-    /// - Parameter own: this member's position among the voters. If out of range, the member is a learner that has not
-    ///   yet received the configuration that adds it.
-    init(members: Int = 3, own: Int = 0) throws {
-        var opened = try openDirectory(disk)
-        var record = opened.member.record
-        record.clusterID = ClusterID(5)
-        record.initialConfiguration = Configuration(
-            members: (0..<members).map { (number: Int) in
-                Configuration.Member(
-                    id: number == own ? ownID : MemberID(UInt128(number) + 1), name: "m\(number)",
-                    peerAddress: "m\(number):1")
-            })
-        try opened.member.write(record)
-        let groups = [
-            ConcordStorageTests.entries(1...3, term: 1), ConcordStorageTests.entries(4...9, term: 1, bytes: 1500),
-            ConcordStorageTests.entries(10...11, term: 2), ConcordStorageTests.entries(12...12, term: 2),
-        ]
-        try opened.log.write([write(HardState(term: Term(2), votedFor: MemberID(2)), [])])
-        for group in groups { try opened.log.write([write(group)]) }
-        entries = groups.flatMap { $0 }
-        contents = disk.allContents()
-    }
-
-    func flip(byte: Int) { disk.flipBit(byte, ofByte: byte, in: Member.file) }
-
-    func open() throws(StorageError) -> RecoveredLog { try openDirectory(disk).recovered }
-
-    func possibleLogLoss(claim: Bool, isConfirmed: Bool, term: UInt64 = 3) -> HardState {
-        let last = LastEntry(term: Term(2), index: LogIndex(12))
-        let possibleLogLoss = PossibleLogLoss(term: Term(term), claim: claim ? last : nil, isConfirmed: isConfirmed)
-        return HardState(term: Term(term), votedFor: nil, possibleLogLoss: possibleLogLoss)
-    }
-}
-
 @Suite struct LogLossTests {
     @Test func `a corrupt byte in the log is harmless, or truncates the log and records the loss`() throws {
-        let member = try Member()
-        for (number, group) in Member.groups.enumerated() {
+        let member = try MemberDirectory()
+        for (number, group) in MemberDirectory.groups.enumerated() {
             let isLast = number == 3
             let (first, end) = (group.blocks.lowerBound * block, group.blocks.upperBound * block)
             for offset in stride(from: first, to: end, by: Sweep.stride(short: 1)) {
@@ -81,7 +33,7 @@ private struct Member {
     }
 
     @Test func `a sole voter with a damaged log refuses to start and changes nothing`() throws {
-        let member = try Member(members: 1)
+        let member = try MemberDirectory(members: 1)
         for offset in [0, 50, 130, block, 2 * block + 77, 4 * block + 120] {
             member.flip(byte: offset)
             let before = member.disk.allContents()
@@ -98,7 +50,7 @@ private struct Member {
 
     /// No later group exists, but the sector markers show that this one was fully written.
     @Test func `a sole voter with a corrupt last group refuses to start and changes nothing`() throws {
-        let member = try Member(members: 1)
+        let member = try MemberDirectory(members: 1)
         for offset in 5 * block..<5 * block + 112 + 12 + 29 {
             member.flip(byte: offset)
             let before = member.disk.allContents()
@@ -115,24 +67,24 @@ private struct Member {
 
     /// The member joined a cluster with a single voter and has not seen any later configuration.
     @Test func `a member with a damaged log starts if the sole voter is another member`() throws {
-        let member = try Member(members: 1, own: 1)
+        let member = try MemberDirectory(members: 1, own: 1)
         for (group, offset) in [(1, block), (2, 4 * block), (3, 5 * block)] {
             member.flip(byte: offset)
             let recovered = try member.open()
-            #expect(recovered.entries.count == Int(Member.groups[group].first) - 1)
+            #expect(recovered.entries.count == Int(MemberDirectory.groups[group].first) - 1)
             #expect(recovered.hardState.possibleLogLoss != nil)
             member.disk.restore(member.contents)
         }
     }
 
     @Test func `a sector that never reached the disk does not count as log loss`() throws {
-        let member = try Member()
-        let whole = try #require(member.contents[Member.file])
+        let member = try MemberDirectory()
+        let whole = try #require(member.contents[MemberDirectory.file])
         for sector in 0..<8 {
             var bytes = whole
             let start = 5 * block + sector * 512
             bytes.replaceSubrange(start..<start + 512, with: repeatElement(0, count: 512))
-            member.disk.replaceContents(of: Member.file, with: bytes)
+            member.disk.replaceContents(of: MemberDirectory.file, with: bytes)
             let recovered = try member.open()
             // The group has one sector.
             #expect(recovered.entries.count == (sector == 0 ? 11 : 12))
@@ -145,7 +97,7 @@ private struct Member {
             let old = Array(bytes[part])
             for torn in [part.lowerBound..<part.lowerBound + 100, part.lowerBound + 100..<part.upperBound, part] {
                 bytes.replaceSubrange(torn, with: repeatElement(0, count: torn.count))
-                member.disk.replaceContents(of: Member.file, with: bytes)
+                member.disk.replaceContents(of: MemberDirectory.file, with: bytes)
                 let recovered = try member.open()
                 #expect(recovered.hardState.possibleLogLoss == nil, "sector \(sector)")
                 #expect(recovered.entries.count == 3 || !old.contains { $0 != 0 }, "sector \(sector)")
@@ -158,13 +110,13 @@ private struct Member {
     /// Regression test for simulator seed 22205. Checksums still pass if a crash loses a sector whose record bytes are
     /// all zero. If that group were accepted and acknowledged, later bit rot would look like a torn write.
     @Test func `a missing sector is detected even if its record bytes are all zero`() throws {
-        let member = try Member()
+        let member = try MemberDirectory()
         var opened = try openDirectory(member.disk)
         let payload = [UInt8](repeating: 0, count: 3000)
         try opened.log.write([
             write([Entry(index: LogIndex(13), term: Term(2), clock: 130, kind: .commands, payload: payload)])
         ])
-        var bytes = try #require(member.disk.durableSnapshot()[Member.file])
+        var bytes = try #require(member.disk.durableSnapshot()[MemberDirectory.file])
         let sectors = (6 * 8..<7 * 8).filter { sector in
             let part = bytes[sector * 512..<(sector + 1) * 512]
             return part.first == 0xFF && part.last == 0xFF && part.dropFirst().dropLast().allSatisfy { $0 == 0 }
@@ -173,7 +125,7 @@ private struct Member {
         let whole = bytes
         for sector in sectors {
             for place in [sector * 512, sector * 512 + 511] { bytes[place] = 0 }
-            member.disk.replaceContents(of: Member.file, with: bytes)
+            member.disk.replaceContents(of: MemberDirectory.file, with: bytes)
             let recovered = try member.open()
             #expect(recovered.entries == member.entries, "sector \(sector)")
             #expect(recovered.hardState.possibleLogLoss == nil)
@@ -182,21 +134,21 @@ private struct Member {
     }
 
     @Test func `the remains of a torn group are zeroed before their space is reused`() throws {
-        let member = try Member()
-        var bytes = try #require(member.contents[Member.file])
+        let member = try MemberDirectory()
+        var bytes = try #require(member.contents[MemberDirectory.file])
         // Simulate a torn group whose first and last blocks never reached the disk.
         let end = 6 * block
         for offset in [end + block, end + block + 700] { bytes[offset] = 7 }
-        member.disk.replaceContents(of: Member.file, with: bytes)
+        member.disk.replaceContents(of: MemberDirectory.file, with: bytes)
         #expect(try member.open().entries == member.entries)
-        let after = try #require(member.disk.durableSnapshot()[Member.file])
+        let after = try #require(member.disk.durableSnapshot()[MemberDirectory.file])
         #expect(after[end...].allSatisfy { $0 == 0 })
     }
 
     /// A member that truncated before recording the loss could vote for a log without entries it had acknowledged.
     @Test(arguments: [130, 2 * block + 77, 5 * block + 20, 5 * block + 120])
     func `a log loss is recorded before the log is truncated, wherever a power cut strikes`(byte: Int) throws {
-        let member = try Member()
+        let member = try MemberDirectory()
         member.flip(byte: byte)
         let corrupted = member.disk.allContents()
         let whole = try member.open()
@@ -222,12 +174,12 @@ private struct Member {
     }
 
     @Test func `a log accepts writes after a loss and survives a second loss`() throws {
-        let member = try Member()
+        let member = try MemberDirectory()
         member.flip(byte: 4 * block + 120)
         var opened = try openDirectory(member.disk)
         #expect(opened.recovered.entries.count == 9)
         // Recovery wrote an end record (type 3) that truncates the log at entry 10.
-        let end = try #require(member.disk.durableSnapshot()[Member.file])[(6 * block)...].prefix(132)
+        let end = try #require(member.disk.durableSnapshot()[MemberDirectory.file])[(6 * block)...].prefix(132)
         #expect(end.dropFirst(112 + 4) == [8, 0, 0, 0, 3, 0, 0, 0, 10, 0, 0, 0, 0, 0, 0, 0])
         let first = entries(10...10, term: 2)
         try opened.log.write([write(first)])
@@ -235,7 +187,7 @@ private struct Member {
         #expect(recovered.entries == Array(member.entries.prefix(9)) + first)
         #expect(recovered.hardState == member.possibleLogLoss(claim: true, isConfirmed: true))
         // Cause a second loss before recovery from the first. The hard state must reflect both.
-        let before = try #require(member.disk.durableSnapshot()[Member.file])
+        let before = try #require(member.disk.durableSnapshot()[MemberDirectory.file])
         let last = try #require(before.lastIndex { $0 != 0 })
         member.flip(byte: last / block * block + 130)
         recovered = try member.open()
@@ -248,7 +200,7 @@ private struct Member {
     }
 
     @Test func `a loss is over once the log has an entry of its term`() throws {
-        let member = try Member()
+        let member = try MemberDirectory()
         member.flip(byte: 4 * block + 120)
         var opened = try openDirectory(member.disk)
         for index: UInt64 in [10, 11] { try opened.log.write([write(entries(index...index, term: 3))]) }
@@ -261,7 +213,7 @@ private struct Member {
 
     /// A valid header locates the next group even if its own records are corrupt.
     @Test func `with two corrupt final groups, an invalid last header leaves the extent of the loss unknown`() throws {
-        let member = try Member()
+        let member = try MemberDirectory()
         member.flip(byte: 4 * block + 130)
         member.flip(byte: 5 * block + 20)
         let recovered = try member.open()
@@ -270,7 +222,7 @@ private struct Member {
     }
 
     @Test func `with two corrupt groups, the log is truncated at the first`() throws {
-        let member = try Member()
+        let member = try MemberDirectory()
         let places = [
             (130, 2 * block, 0), (130, 4 * block + 9, 0), (block + 50, 5 * block + 9, 3),
             (4 * block + 130, 5 * block + 130, 9),

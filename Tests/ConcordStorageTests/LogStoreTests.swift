@@ -101,6 +101,7 @@ import Testing
             (.unfinishedGroupCut(group), ["f at offset 12", "nothing is lost"]),
             (.damageCut(file: "f", offset: 12, what: "why", from: LogIndex(3)), ["offset 12 (why)", "entries from 3"]),
             (.supersededDamage(file: "f", offset: 12, what: "why"), ["f is damaged at offset 12 (why)", "nothing is"]),
+            (.recordedEndLost(file: "f", offset: 12, what: "why"), ["f at offset 12: why", "Check the disk"]),
             (.voteSlotRepaired(slot: 1), ["slot 1 of the vote file"]),
             (.snapshotUnusable(file: "f", offset: 12, what: "why"), ["f cannot be used", "offset 12: why"]),
             (.logReset(base: LogIndex(9)), ["entry 9"]),

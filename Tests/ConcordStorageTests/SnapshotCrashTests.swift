@@ -84,7 +84,8 @@ private struct SnapshotCrashScenario {
         for note in found.recovered.notes {
             switch note {
             case .unfinishedGroupCut, .voteSlotRepaired, .logReset: break
-            case .corruptGroupTruncated, .damageCut, .supersededDamage, .snapshotUnusable, .stateDiverged:
+            case .corruptGroupTruncated, .damageCut, .recordedEndLost, .supersededDamage, .snapshotUnusable,
+                .stateDiverged:
                 Issue.record("\(context): \(note)")
             }
         }

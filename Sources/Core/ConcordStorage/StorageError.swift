@@ -49,7 +49,7 @@ extension StorageError: CustomStringConvertible {
 
     private static let replacement =
         "replace this member with one that has a new id: start it with an empty data directory, let it join the "
-        + "cluster, and remove the old id."
+        + "cluster, and remove the old id. If it is the only voter, restore a backup with 'concordd restore' instead."
 }
 
 extension DiskError: CustomStringConvertible {

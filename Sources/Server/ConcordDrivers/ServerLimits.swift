@@ -24,6 +24,9 @@ package enum ServerLimits {
     package static let healthReportMilliseconds: UInt64 = 1000
     /// A sync of the log that is this recent shows that the disk answers.
     static let recentSyncMilliseconds: UInt64 = 500
+    /// How long a stop waits for the record of the log's end, and when it must have ended even so. A stop takes under 5 s.
+    package static let logEndWaitMilliseconds: UInt64 = 1000
+    package static let stopMillisecondsMax: UInt64 = 4900
     /// A disk that has not answered for this long hangs. It is asked once a second.
     package static let hungDiskMilliseconds: UInt64 = 5000
     /// For how long the time of an idle member's sync counts, and how many of them make a measure.

@@ -120,6 +120,17 @@ extension Server {
         return directory
     }
 
+    static func logEndRecorder(
+        of directory: DataDirectory<FileDisk>, _ configuration: ServerConfiguration
+    ) throws(StartFailure) -> LogEndRecorder {
+        let disk = try openDisk(configuration.dataDirectory)
+        do throws(DiskError) {
+            return try LogEndRecorder(directory.log.end, of: directory.member.record.id, on: disk)
+        } catch {
+            throw StartFailure(exit: .storageFailed, reason: "\(error)", advice: "check the disk")
+        }
+    }
+
     private static func hasNoFiles(_ disk: FileDisk) throws(StorageError) -> Bool {
         var disk = disk
         do throws(DiskError) {

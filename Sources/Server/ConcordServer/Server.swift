@@ -58,11 +58,21 @@ package enum Server {
         do throws(SystemError) {
             let loop = try ServerLoop(components, signals: signals, now: SystemClock.monotonicMilliseconds())
             ServiceManager.reportReady()
+            defer { recordLogEnd(components.logEnd, after: loop) }
             return try loop.run()
         } catch {
             throw StartFailure(
                 exit: .failed, reason: "\(error)", advice: "the operating system denied a required resource")
         }
+    }
+
+    private static func recordLogEnd(_ recorder: LogEndRecorder, after loop: ServerLoop) {
+        let shutdown = loop.member.shutdown
+        let elapsed = shutdown.isUnderWay ? shutdown.elapsed(now: SystemClock.monotonicMilliseconds()) : 0
+        let left = ServerLimits.stopMillisecondsMax - min(elapsed, ServerLimits.stopMillisecondsMax)
+        let wait = Int32(min(left, ServerLimits.logEndWaitMilliseconds))
+        guard let reason = recorder.recordAtStop(within: wait) else { return }
+        loop.log.warning("log_end_not_recorded", [("reason", .text(reason))])
     }
 
     private static func checkDescriptorLimit(_ limit: Int, for components: ServerLoop.Components, log: Logger) {
@@ -164,12 +174,13 @@ package enum Server {
             on: clientListener, peerAddress: addresses.peer, tls: tls.clients, log: log)
         let helperDisk = try openDisk(configuration.dataDirectory)
         let snapshotDisk = try openDisk(configuration.dataDirectory)
+        let logEnd = try logEndRecorder(of: directory, configuration)
         return try system { () throws(SystemError) in
             let watch = try DirectoryWatch(helperDisk, waking: poller.wakeup)
             let selfCheck = try selfCheck(
-                configuration, record, lock: lock, tls: tls, ownPorts: ingress.portNumbers + [peerListener.port])
+                configuration, record, lock, logEnd, tls: tls, ownPorts: ingress.portNumbers + [peerListener.port])
             return ServerLoop.Components(
-                poller: poller, log: log, tls: tls,
+                poller: poller, log: log, tls: tls, logEnd: logEnd,
                 storage: try StorageThread(
                     directory, lock: lock, helperDisk: helperDisk, watch: watch, check: selfCheck,
                     waking: poller.wakeup, log: log),
@@ -196,11 +207,11 @@ package enum Server {
     }
 
     private static func selfCheck(
-        _ configuration: ServerConfiguration, _ record: MemberRecord, lock: DirectoryLock, tls: ServerTLS,
-        ownPorts: [UInt16]
+        _ configuration: ServerConfiguration, _ record: MemberRecord, _ lock: DirectoryLock, _ logEnd: LogEndRecorder,
+        tls: ServerTLS, ownPorts: [UInt16]
     ) throws(SystemError) -> SelfCheck {
         let restart = RestartCheck(configuration, record, tls: tls, ownPorts: ownPorts)
-        return try SelfCheck(lock: lock) { [name = record.name] in
+        return try SelfCheck(lock: lock, logEnd: logEnd) { [name = record.name] in
             let inodes = (try? Directory(configuration.dataDirectory).freeInodes()) ?? .max
             return [restart.findFault(), .inodesLow(at: name, free: inodes)].compactMap { $0 }
         }

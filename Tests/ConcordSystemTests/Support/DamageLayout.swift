@@ -90,6 +90,12 @@ struct DiskGroup {
     var blocks: Int { (streamBytes + DiskGroup.streamBytesPerBlock - 1) / DiskGroup.streamBytesPerBlock }
     var end: Int { offset + blocks * DiskGroup.blockBytes }
 
+    /// Whether the file `lock` names this group as the end of the log.
+    func isRecorded(in image: DirectoryImage) throws -> Bool {
+        let record = DiskNumbers(try image.file("lock").read(DiskGroup.blockBytes..<DiskGroup.blockBytes + 92))
+        return try record.value(at: 44, bytes: 8) == segment && record.count(at: 52) == offset
+    }
+
     /// Parses the group at `offset`, or returns `nil` if none starts there.
     init?(_ contents: DirectoryImage.Contents, file: String, at offset: Int) throws {
         guard offset + DiskGroup.blockBytes <= contents.size else { return nil }

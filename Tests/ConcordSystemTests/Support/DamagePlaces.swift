@@ -8,8 +8,8 @@ enum DamageConsequence: String, CaseIterable {
     case repaired = "put right alone"
     /// The member detects that it lost entries and receives them again from the leader.
     case refetched = "sent again by the others"
-    /// The only member of a cluster drops its last group and logs that, because a missing sector indicates a torn
-    /// write.
+    /// The only member of a cluster drops its last group and logs that. A missing sector indicates a torn write,
+    /// unless the group was recorded as the end of the log.
     case givenUp = "last group given up"
     /// The member exits with code 65, names the corrupt file and changes nothing.
     case refused = "refused"
@@ -112,8 +112,7 @@ struct DamagePlaces {
 
     /// Returns cases for a group's header, first record, block headers and torn-write markers ("teeth").
     private func whole(
-        _ group: DiskGroup, _ what: String, _ ofThree: DamageConsequence, alone: DamageConsequence,
-        withoutTooth: (DamageConsequence, DamageConsequence)
+        _ group: DiskGroup, _ what: String, _ ofThree: DamageConsequence, alone: DamageConsequence
     ) -> [DamagedPlace] {
         let header = DiskGroup.headerFields.map { $0.moved(by: group.offset) }
         let second = group.offset + DiskGroup.blockBytes
@@ -129,13 +128,12 @@ struct DamagePlaces {
                 DamagedPlace(
                     "\(name) tooth with another bit, \(what)", edit(group.offset + distance, .flip(1)), .unnoticed),
                 DamagedPlace(
-                    "\(name) tooth zero, \(what)", edit(group.offset + distance, .set([0])), withoutTooth.0,
-                    alone: withoutTooth.1),
+                    "\(name) tooth zero, \(what)", edit(group.offset + distance, .set([0])), ofThree, alone: alone),
             ]
         }
         let sector = DamagedPlace(
             "a sector of zeros, \(what)", edit(group.offset + 1024, .set([UInt8](repeating: 0, count: 512))),
-            withoutTooth.0, alone: withoutTooth.1)
+            ofThree, alone: alone)
         let behind = DamagedPlace(
             "behind the end of the stream, \(what)", edit(group.end - 1, .set([1])), .unnoticed)
         return DamagePlaces.places(header + marks + records, of: log, in: what, ofThree, alone: alone) + teeth
@@ -143,8 +141,21 @@ struct DamagePlaces {
     }
 
     func ofMiddleAndLastGroup() throws -> [DamagedPlace] {
-        try whole(middle(), "middle group", .refetched, alone: .refused, withoutTooth: (.refetched, .refused))
-            + whole(last(), "last group", .refetched, alone: .refused, withoutTooth: (.repaired, .givenUp))
+        let last = try last()
+        func zeros(_ file: String, _ offset: Int, _ count: Int) -> DamageEdit {
+            DamageEdit(file: file, offset: offset, change: .set([UInt8](repeating: 0, count: count)))
+        }
+        let record = zeros("lock", DiskGroup.blockBytes, 92)
+        let ends = [
+            DamagedPlace(
+                "all zeros, last group", [zeros(log, last.offset, last.end - last.offset)], .refetched, alone: .refused),
+            DamagedPlace("all zeros, record of the end", [record], .unnoticed),
+            DamagedPlace(
+                "a sector of zeros, last group without a record", [zeros(log, last.offset + 1024, 512), record],
+                .repaired, alone: .givenUp),
+        ]
+        return try whole(middle(), "middle group", .refetched, alone: .refused)
+            + whole(last, "last group", .refetched, alone: .refused) + ends
     }
 
     /// Returns cases for groups covered by a snapshot, unused space, fields with valid checksums and missing files.

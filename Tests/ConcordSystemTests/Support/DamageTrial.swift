@@ -165,14 +165,15 @@ final class DamageTrial {
         throw DamageFailure("a snapshot was made each time before the member was stopped")
     }
 
-    /// Kills the member once its disk has the last write.
+    /// Kills the member once its disk has the last write, and has recorded it as the end of the log.
     private func stopped() throws -> DirectoryImage {
         guard let last = acknowledged.versions.last?.value else { throw DamageFailure("nothing was written") }
         let path = cluster.dataPath(index)
         try eventually("the last write is on the member's disk") {
             let name = "log-0000000000000001"
-            let groups = try DiskGroup.all(try DirectoryImage(of: path).file(name), file: name)
-            return groups.last?.stream.firstRange(of: Array(last.utf8)) != nil
+            let image = try DirectoryImage(of: path)
+            guard let group = try DiskGroup.all(try image.file(name), file: name).last else { return false }
+            return try group.stream.firstRange(of: Array(last.utf8)) != nil && group.isRecorded(in: image)
         }
         try settle()
         cluster.kill(index)
@@ -309,6 +310,7 @@ final class DamageTrial {
     private func consequence(of log: String) -> DamageConsequence {
         let hasLostEntries = [
             "and groups were written after it: the entries from", "a corrupt last group was truncated",
+            "the end of the log is lost",
         ]
         .contains { log.contains($0) }
         if hasLostEntries { return .refetched }

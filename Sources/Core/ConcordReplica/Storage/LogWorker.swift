@@ -76,6 +76,9 @@ package struct LogWorker<Storage: Disk> {
     /// Whether the next step writes to the log.
     package var writesNext: Bool { chores.isEmpty && mayWrite }
 
+    /// The last group that is durable.
+    package var end: LogEnd { log.end }
+
     /// Does the next piece of work.
     package mutating func step() throws(StorageError) -> LogResult? {
         if !chores.isEmpty { return try run(chores.removeFirst()) }

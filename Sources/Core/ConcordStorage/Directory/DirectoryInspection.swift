@@ -153,7 +153,8 @@ package struct DirectoryInspection: Sendable {
             // A partly created directory has no log yet.
             if record == nil, !names.contains(where: { SegmentName.sequence(of: $0) != nil }) { return }
             let segments = try LogStore<Storage>.segments(of: names, mayBeReleased: snapshot != nil)
-            let (scan, _) = try LogStore.scan(&disk, segments, snapshotIndex: snapshot?.index ?? .zero)
+            let snapshotIndex = snapshot?.index ?? .zero
+            let (scan, _) = try LogStore.scan(&disk, segments, snapshotIndex: snapshotIndex)
             for note in scan.notes {
                 guard case .supersededDamage(let file, let offset, let what) = note else { continue }
                 remark(file, offset, "\(what); a later record or a snapshot covers it, so nothing is lost")
@@ -162,7 +163,8 @@ package struct DirectoryInspection: Sendable {
             released = found.released
             entries = found.entries
             isLogReadable = true
-            reportLoss(scan, isLost: LogLoss(scan, found) != nil)
+            let recorded = try LogEndRecord.read(of: record?.id, among: names, on: &disk)
+            report(LogLoss(scan, found, recorded: recorded, snapshotIndex: snapshotIndex), in: scan)
             reportPossibleLogLoss()
             if found.isSuperseded, let snapshot {
                 remark(
@@ -187,8 +189,9 @@ package struct DirectoryInspection: Sendable {
     }
 
     /// Reports the unreadable part at the end of the log.
-    /// - Parameter isLost: whether it includes entries that no snapshot covers.
-    private mutating func reportLoss(_ scan: LogScan, isLost: Bool) {
+    /// - Parameter loss: `nil` if it includes no entries that a snapshot does not cover.
+    private mutating func report(_ loss: LogLoss?, in scan: LogScan) {
+        let isLost = loss != nil
         func finding(_ severity: DirectoryFinding.Severity, _ file: String, _ offset: Int, _ what: String) {
             findings.append(DirectoryFinding(severity, file: file, offset: offset, what: what))
         }
@@ -199,6 +202,9 @@ package struct DirectoryInspection: Sendable {
                 ? "groups were written after it, and the entries from \(lost.firstIndex.rawValue) on are lost here"
                 : superseded
             finding(isLost ? .damage : .remark, lost.file, lost.offset, "\(lost.what); \(meaning)")
+        }
+        if let end = loss?.missingEnd {
+            return finding(.damage, end.file, end.offset, "\(end.lossDescription); it is lost here")
         }
         guard let (_, group, completeness) = scan.lastGroup else { return }
         if completeness == .unfinished {

@@ -79,15 +79,16 @@ extension LogStore {
             throw .damaged(file: VoteFile.name, offset: 0, what: "the file is missing")
         }
         let sequences = try segments(of: names, mayBeReleased: snapshot != nil)
-        let (scan, segments) = try scan(
-            &disk, sequences, snapshotIndex: snapshot?.position.index ?? .zero, payloadBytes: payloadBytes)
+        let snapshotIndex = snapshot?.position.index ?? .zero
+        let (scan, segments) = try scan(&disk, sequences, snapshotIndex: snapshotIndex, payloadBytes: payloadBytes)
         let found = try ReconciledLog(scan, snapshot: snapshot?.position)
         if found.isSuperseded, let unusable {
             throw .damaged(
                 file: unusable, offset: 0,
                 what: "it cannot be used, and the log does not continue from the previous snapshot")
         }
-        let loss = LogLoss(scan, found)
+        let recorded = try LogEndRecord.read(of: id, among: names, on: &disk)
+        let loss = LogLoss(scan, found, recorded: recorded, snapshotIndex: snapshotIndex)
         if let loss { try loss.checkRecoverableFromPeers(found, base: snapshot?.configuration ?? initial, own: id) }
         // The log has passed all checks, so the files may now be modified.
         var (votes, repairedSlot) = try VoteFile.open(on: &disk)
@@ -129,7 +130,9 @@ extension LogStore {
         } else if let lost = scan.lost {
             notes.append(.damageCut(file: lost.file, offset: lost.offset, what: lost.what, from: lost.firstIndex))
         }
-        if let last = scan.lastGroup {
+        if let end = loss?.missingEnd {
+            notes.append(.recordedEndLost(file: end.file, offset: end.offset, what: end.lossDescription))
+        } else if let last = scan.lastGroup {
             let isUnfinished = last.completeness == .unfinished
             notes.append(isUnfinished ? .unfinishedGroupCut(last.group) : .corruptGroupTruncated(last.group))
         }
@@ -184,7 +187,9 @@ extension LogStore {
             }
             disk.releaseCache(of: file, count: size)
             try scan.read(segment: sequence, bytes: bytes)
-            scanned.append(ScannedSegment(sequence: sequence, contents: bytes))
+            let segment = ScannedSegment(sequence: sequence, contents: bytes)
+            if segment.end > 0 { scan.usedEnd = LogScan.SegmentPosition(segment: sequence, offset: segment.end) }
+            scanned.append(segment)
         }
         try scan.finish()
         if scan.end.segment == segments.upperBound, scan.end.offset == scanned.last?.bytes {

@@ -14,6 +14,9 @@ import ConcordRaft
 //   the last group. If one of its sectors is missing (see `GroupLayout`), it is *unfinished* and was never
 //   acknowledged. If not, it may have been synced and corrupted later.
 //
+// A disk that zeroes sectors makes a synced last group look unfinished, or the log look shorter. Only the recorded end
+// (`LogEnd`) reveals that, and `LogLoss` compares the scan with it.
+//
 // To find later groups, the scan checks every remaining block for a header. A valid header proves that its group was
 // started, even if the records are unreadable. There are no false positives: a header has a checksum, it names its
 // segment (which rules out stale data in a recycled file), payload bytes never start a block, and truncation zeroes the
@@ -28,7 +31,7 @@ import ConcordRaft
 // - A later base record, which is written only after a snapshot at its index is durable.
 struct LogScan {
     /// A byte offset within a segment.
-    struct SegmentPosition: Equatable {
+    struct SegmentPosition: Equatable, Sendable {
         var segment: UInt64
         var offset: Int
     }
@@ -38,6 +41,10 @@ struct LogScan {
         var number: UInt64 = 0
         var firstIndex = LogIndex.zero
         var checksum: UInt32 = 0
+        /// The last entry of the log after this group.
+        var last = LastEntry(term: .zero, index: .zero)
+        var place = SegmentPosition(segment: 0, offset: 0)
+        var bytes = 0
     }
 
     private(set) var log: ScannedLog
@@ -47,6 +54,8 @@ struct LogScan {
     /// The last valid group. The next group is chained to it, because everything after it is zeroed.
     private(set) var lastGood = Tail()
     private(set) var end: SegmentPosition
+    /// The end of the last block that is not zero.
+    var usedEnd = SegmentPosition(segment: 0, offset: 0)
     private(set) var notes: [RecoveryNote] = []
     /// The last index that the snapshot covers, or zero without a snapshot.
     private let snapshotIndex: LogIndex
@@ -118,6 +127,13 @@ struct LogScan {
     var lastClaim: UnverifiableGroup.Claim? {
         guard let suspect, suspect.completeness != .unfinished else { return lastDurable }
         return suspect.group.claim
+    }
+
+    /// The number of the group that `lastClaim` describes.
+    var lastClaimNumber: UInt64 {
+        guard let suspect else { return lastSeenGroupNumber }
+        let number = suspect.group.claim == nil ? lastSeenGroupNumber + 1 : lastSeenGroupNumber
+        return suspect.completeness == .unfinished ? number - 1 : number
     }
 
     /// Scans the next segment. The caller must pass every segment, in sequence order.
@@ -203,8 +219,10 @@ struct LogScan {
                 what: "the block is misplaced: group \(header.number) follows group \(lastSeenGroupNumber)")
         }
         let isFirst = lastSeenGroupNumber == 0
-        lastSeenGroupNumber = header.number
         if let suspect { lastDurable = suspect.group.claim }
+        // The group before this one was synced, but has left no header.
+        if header.number > lastSeenGroupNumber + 1 { lastDurable = nil }
+        lastSeenGroupNumber = header.number
         durableBefore = header.durableBefore
         defer {
             suspect = nil
@@ -278,7 +296,10 @@ struct LogScan {
                 retained.recordGroup(upTo: header.lastIndex, in: place.segment, isBase: false)
             }
             if !isEnd { lastDurable = header.claim }
-            tail = Tail(number: header.number, firstIndex: header.firstIndex, checksum: checksum)
+            let lastIndex = isEnd ? LogIndex(header.firstIndex.rawValue - 1) : header.lastIndex
+            tail = Tail(
+                number: header.number, firstIndex: header.firstIndex, checksum: checksum,
+                last: LastEntry(term: header.lastTerm, index: lastIndex), place: place, bytes: bytesOnDisk)
             lastGood = tail
             end = SegmentPosition(segment: place.segment, offset: place.offset + bytesOnDisk)
             return bytesOnDisk

@@ -170,8 +170,10 @@ package struct LogStore<Storage: Disk> {
         if case .entries = content {
             groups.add(from: first, segment: segment.sequence, offset: segment.offset, bytes: groupBytes)
         }
+        tail = LogScan.Tail(
+            number: header.number, firstIndex: first, checksum: checksum, last: LastEntry(term: lastTerm, index: last),
+            place: LogScan.SegmentPosition(segment: segment.sequence, offset: segment.offset), bytes: groupBytes)
         segment.offset += groupBytes
-        tail = LogScan.Tail(number: header.number, firstIndex: first, checksum: checksum)
         lastIndex = last
         let isBase = if case .base = content { true } else { false }
         retained.recordGroup(upTo: last, in: segment.sequence, isBase: isBase)
@@ -202,6 +204,9 @@ package struct LogStore<Storage: Disk> {
     }
 
     var hardState: HardState { votes.value }
+
+    /// The last group that is durable, for a `LogEndFile`.
+    package var end: LogEnd { LogEnd(group: tail, term: votes.value.term) }
 
     // MARK: Reading
 

@@ -58,6 +58,8 @@ package enum RecoveryNote: Equatable, Sendable {
     case corruptGroupTruncated(UnverifiableGroup)
     /// Damage in the middle of the log forced a truncation at index `from`. The member must recover from its peers.
     case damageCut(file: String, offset: Int, what: String, from: LogIndex)
+    /// The log does not reach its recorded end. The member must recover from its peers.
+    case recordedEndLost(file: String, offset: Int, what: String)
     /// Part of the log is damaged, but a later group or a snapshot supersedes it.
     case supersededDamage(file: String, offset: Int, what: String)
     /// One slot of the vote file was stale or corrupt, and was rewritten.
@@ -89,6 +91,9 @@ extension RecoveryNote: CustomStringConvertible {
             return "a corrupt last group was truncated in \(group.file) at offset \(group.offset): \(group.what)."
                 + claim + " Its entries may have been acknowledged. Until this member recovers from its peers, it "
                 + "neither leads nor votes for a candidate that lacks them. Check the disk"
+        case .recordedEndLost(let file, let offset, let what):
+            return "the end of the log is lost in \(file) at offset \(offset): \(what). Until this member recovers its "
+                + "entries from its peers, it neither leads nor votes for a candidate that lacks them. Check the disk"
         case .supersededDamage(let file, let offset, let what):
             return "\(file) is damaged at offset \(offset) (\(what)), in records that were replaced later, or that a "
                 + "snapshot covers: nothing is lost"

@@ -152,6 +152,11 @@ package final class SimulatedDisk: Disk {
         replaceContents(of: name, with: bytes)
     }
 
+    /// Zeroes the sectors of a file that begin in `bytes`, as a disk does that has lost them.
+    package func zeroSectors(_ bytes: Range<Int>, in name: String) {
+        visibleNames[name]?.zeroSectors(bytes)
+    }
+
     /// Flips a random bit, preferring non-zero bytes. Every file is equally likely, whatever its size.
     /// - Returns: the location of the bit, or `nil` if all files are empty.
     package func rot(using random: inout SeededRandom) -> (file: String, offset: Int)? {

@@ -111,6 +111,18 @@ final class SimulatedFile {
         lost = []
     }
 
+    /// Zeroes the sectors that begin in `bytes`, in both versions. Other unsynced writes stay unsynced.
+    func zeroSectors(_ bytes: Range<Int>) {
+        let size = SimulatedFile.sectorBytes
+        let first = (bytes.lowerBound + size - 1) / size
+        for sector in stride(from: first, to: (min(bytes.upperBound, visible.count) + size - 1) / size, by: 1) {
+            let range = range(of: sector, in: visible)
+            visible.replaceSubrange(range, with: [UInt8](repeating: 0, count: range.count))
+            store([UInt8](repeating: 0, count: size), in: sector)
+            between[sector] = nil
+        }
+    }
+
     private func forgetDirty() {
         dirty.removeAll(keepingCapacity: true)
         between.removeAll(keepingCapacity: true)

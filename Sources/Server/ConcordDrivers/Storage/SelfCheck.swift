@@ -1,5 +1,6 @@
 package import ConcordLinux
 package import ConcordReplica
+internal import ConcordStorage
 internal import Synchronization
 
 /// Finds out every second whether the member's disk answers, and whether the member could start again. It has a thread
@@ -10,6 +11,7 @@ package final class SelfCheck: Sendable {
         var faults: [MemberFault] = []
     }
 
+    let logEnd: LogEndRecorder
     private let outcome: Mutex<Outcome>
     /// When the log's present operation began, or `.max` while there is none.
     private let busySince = Atomic<UInt64>(.max)
@@ -18,42 +20,61 @@ package final class SelfCheck: Sendable {
     private let probes = Mutex<[DiskPace.Probe]>([])
 
     /// - Parameter findFaults: returns the faults that only a look at the files shows.
-    package init(lock: DirectoryLock, findFaults: @escaping @Sendable () -> [MemberFault]) throws(SystemError) {
+    package init(
+        lock: DirectoryLock, logEnd: LogEndRecorder, findFaults: @escaping @Sendable () -> [MemberFault]
+    ) throws(SystemError) {
+        self.logEnd = logEnd
         outcome = Mutex(Outcome(beganAt: SystemClock.monotonicMilliseconds()))
         // It is never signalled, and only used to sleep.
         let pause = try Wakeup()
         _ = try Thread.start(name: "self-check") { [self] in
+            var group = logEnd.groupNumber
             while true {
                 _ = pause.wait(milliseconds: ServerLimits.vitalsMilliseconds)
                 let began = SystemClock.monotonicMilliseconds()
                 let faults = findFaults()
                 let synced = syncedAt.load(ordering: .relaxed)
                 // An idle member would learn of a hung disk only when it is needed for a vote.
-                let isBusy = began < synced + ServerLimits.recentSyncMilliseconds
+                // Syncs of votes alone must not put off the record of the log's end.
+                let earlier = exchange(&group, with: logEnd.groupNumber)
+                let hasGrown = earlier != group
+                let isBusy = hasGrown && began < synced + ServerLimits.recentSyncMilliseconds
                 guard isBusy || probe(lock) else { continue }
                 outcome.withLock { $0 = Outcome(beganAt: isBusy ? min(began, synced) : began, faults: faults) }
             }
         }
     }
 
-    /// Stores a byte in the lock file. A sync alone succeeds on a frozen file system, and may never reach the device.
+    /// Stores the log's end in the lock file, or else a byte. A sync alone succeeds on a frozen file system, and may
+    /// never reach the device.
     /// - Returns: whether the disk has answered.
     private func probe(_ lock: DirectoryLock) -> Bool {
         let began = SystemClock.monotonicNanoseconds()
-        var hasWritten = true
-        do throws(SystemError) {
-            try lock.file.write([0], at: 0)
+        var hasRecorded = false
+        do throws(DiskError) {
+            hasRecorded = try logEnd.record()
         } catch {
-            // A full disk has a finding of its own.
-            guard error.isFull else { return false }
-            hasWritten = false
+            guard error.kind == .full else { return false }
         }
-        guard (try? lock.file.synchronizeData()) != nil else { return false }
+        guard let hasWritten = hasRecorded ? true : storeByte(in: lock) else { return false }
         let ended = SystemClock.monotonicNanoseconds()
         let probe = DiskPace.Probe(
             endedAt: ended / 1_000_000, microseconds: (ended - min(ended, began)) / 1000, hasWritten: hasWritten)
         probes.withLock { $0 = $0.suffix(ServerLimits.diskProbesMin) + [probe] }
         return true
+    }
+
+    /// - Returns: whether there was space for it, or `nil` if the disk has failed.
+    private func storeByte(in lock: DirectoryLock) -> Bool? {
+        var hasWritten = true
+        do throws(SystemError) {
+            try lock.file.write([0], at: 0)
+        } catch {
+            // A full disk has a finding of its own.
+            guard error.isFull else { return nil }
+            hasWritten = false
+        }
+        return (try? lock.file.synchronizeData()) == nil ? nil : hasWritten
     }
 
     /// Gives `pace` the latest probes, and returns the time of a write in microseconds.

@@ -79,6 +79,7 @@ package final class StorageThread: Sendable {
             guard let result = try worker.step() else { return }
             if case .needsSegment(let preparation) = result { return preparations.post(preparation) }
             if case .durable = result { hasSynced = true }
+            check.logEnd.note(worker.end)
             completions.post(.log(result, nanoseconds: SystemClock.monotonicNanoseconds() - start))
         }
     }
@@ -103,7 +104,7 @@ package final class StorageThread: Sendable {
 
 /// Holds the data directory's lock for the lifetime of this object. Two processes writing one log would corrupt it.
 package final class DirectoryLock: Sendable {
-    package static let name = "lock"
+    package static let name = LogEndRecord.fileName
 
     package let file: File
 

@@ -65,6 +65,7 @@ final class ServerLoop: MemberOwner {
         var poller: Poller
         var log: Logger
         var tls: ServerTLS
+        var logEnd: LogEndRecorder
         var storage: StorageThread
         var snapshots: SnapshotThread
         var directoryWatch: DirectoryWatch

@@ -41,6 +41,7 @@ extension ClusterSimulation {
         guard work == member.diskWork, member.diskIsBusy else { return }
         member.diskIsBusy = false
         runLogWorker(of: member)
+        if member.logJobs.isEmpty, work.isMultiple(of: 8) { recordLogEnd(of: member) }
         beginDiskWork(of: member)
     }
 

@@ -84,6 +84,7 @@ extension ClusterSimulation {
         for other in members where other !== member {
             events.schedule(.connect(member, other), at: now + 100 + member.random.below(2000))
         }
+        recordLogEnd(of: member)
     }
 
     /// Returns the recovered entries, with the evicted ones read back from disk.
@@ -110,6 +111,9 @@ extension ClusterSimulation {
         case .corruptGroupTruncated:
             coverage.reached(.corruptGroupTruncated)
             if !member.hasBitRot { problem("\(member.name) suspects log loss without bit rot: \(note)") }
+        case .recordedEndLost:
+            coverage.reached(.recordedEndLost)
+            if !member.hasBitRot { problem("\(member.name) misses the end of its log without bit rot: \(note)") }
         case .damageCut:
             coverage.reached(.damageCut)
             if !member.hasBitRot { problem("\(member.name) reports damage without bit rot: \(note)") }

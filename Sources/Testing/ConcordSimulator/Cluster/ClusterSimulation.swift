@@ -183,6 +183,11 @@ package final class ClusterSimulation {
         var storage = StorageTrial(seed: plan.seed)
         storage.run()
         mixIntoEventHash(storage.hash)
+        if plan.seed.isMultiple(of: StorageTrial.seedsPerZeroingTrial) {
+            var zeroing = StorageTrial(seed: plan.seed, zeroesSectors: true)
+            zeroing.run()
+            for what in zeroing.problems { problem(what) }
+        }
         var retries = RetryTrial(seed: plan.seed)
         var limits = LimitTrial(seed: plan.seed)
         for what in storage.problems + retries.run() + limits.run() { problem(what) }

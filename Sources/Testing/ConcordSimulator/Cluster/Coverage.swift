@@ -48,6 +48,7 @@ package enum Sometimes: String, CaseIterable, Sendable {
     case formationWithCrash = "a crash before the cluster was formed"
     case unfinishedGroupCut = "an unfinished last group was cut off"
     case corruptGroupTruncated = "a possibly corrupted last group was cut off"
+    case recordedEndLost = "a log did not reach its recorded end"
     case damageCut = "a log was cut off at damage"
     case startWithLogLoss = "a member started with possible log loss"
     case logLossResolved = "a member got back what its disk had lost"

@@ -253,6 +253,7 @@ extension ClusterSimulation {
         guard mayLoseAnother, !member.isLost, member.running?.replica.isFormed == true else { return }
         // Forming a cluster needs every listed member, or one that has formed and can pass on the configuration.
         guard members.contains(where: { $0 !== member && !$0.isLost && !$0.hasBitRot && isFormed($0) }) else { return }
+        if zeroesSectors, random.chance(percent: 70) { return zeroSectors(of: member, &random) }
         crash(member, cuttingPower: random.chance(percent: 50))
         let isAtEnd = random.chance(percent: 40)
         guard

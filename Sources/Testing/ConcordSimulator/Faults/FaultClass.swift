@@ -21,7 +21,7 @@ package enum FaultClass: String, CaseIterable, Sendable, Comparable {
     case slowDisk
     /// Disk operations block for seconds.
     case hungDisk
-    /// A bit of durable data flips while the member is down.
+    /// A bit of durable data flips while the member is down, or sectors of its last log write are zeroed.
     case bitRot
 
     // Processes.

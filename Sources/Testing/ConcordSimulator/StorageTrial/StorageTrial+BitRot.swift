@@ -65,6 +65,9 @@ extension StorageTrial {
             case .corruptGroupTruncated:
                 isCut = true
                 counts.groupsPossiblyLost += 1
+            case .recordedEndLost:
+                isCut = true
+                counts.endsLost += 1
             case .damageCut(_, _, _, let index):
                 isCut = true
                 counts.damageCut += 1
@@ -111,7 +114,7 @@ extension StorageTrial {
         }
     }
 
-    private mutating func refused(_ error: StorageError) {
+    mutating func refused(_ error: StorageError) {
         if error.isDiskError { return problem("a disk error occurred that was not injected: \(error)") }
         startOver()
     }
@@ -183,6 +186,7 @@ extension StorageTrial {
         (content, before, releasedTo) = (ExpectedDirectory(), [], .zero)
         (places, hasSupersededDamage, hadSupersededDamage) = ([], false, false)
         (logs, claimed) = ([ExpectedLog()], nil)
+        recordedEnd = nil
         open(mayBeUnfinished: false)
     }
 }

@@ -17,6 +17,7 @@ package struct StorageTrial {
         package var olderSnapshots = 0
         package var groupsPossiblyLost = 0
         package var damageCut = 0
+        package var endsLost = 0
 
         package init() {}
     }
@@ -25,6 +26,10 @@ package struct StorageTrial {
     package private(set) var hash: UInt64 = 0
     package internal(set) var counts = Counts()
 
+    /// Whether the end of the log is recorded, and the disk zeroes sectors instead of flipping bits.
+    let zeroesSectors: Bool
+    /// The last end whose record is known to be durable.
+    var recordedEnd: LogEnd?
     var random: SeededRandom
     var disk: SimulatedDisk
     let segmentBytes: Int
@@ -65,8 +70,9 @@ package struct StorageTrial {
         var lastIndex: LogIndex
     }
 
-    package init(seed: UInt64) {
-        random = SeededRandom(seed: seed ^ 0x5354_4F52_4147)
+    package init(seed: UInt64, zeroesSectors: Bool = false) {
+        self.zeroesSectors = zeroesSectors
+        random = SeededRandom(seed: seed ^ (zeroesSectors ? 0x5A45_524F_4544 : 0x5354_4F52_4147))
         disk = SimulatedDisk(seed: random.next())
         segmentBytes = [16 << 10, 32 << 10, 64 << 10][Int(random.below(3))]
         let members = (1...(random.chance(percent: 30) ? 1 : 3)).map { (number: Int) in
@@ -82,10 +88,11 @@ package struct StorageTrial {
                 write()
                 continue
             }
+            if zeroesSectors, random.chance(percent: 40) { recordEnd(mayFail: true) }
             switch random.below(30) {
             case ..<15: write()
             case ..<18: restart()
-            case ..<21: rot()
+            case ..<21: zeroesSectors ? zeroSectors() : rot()
             case ..<24: makeSnapshot()
             case ..<26: installSnapshot()
             case ..<28: prune()
@@ -137,6 +144,7 @@ package struct StorageTrial {
     }
 
     static let cluster = ClusterID(5)
+    static let seedsPerZeroingTrial: UInt64 = 4
 
     /// - Parameters:
     ///   - mayBeUnfinished: whether a group was being written.
@@ -148,7 +156,8 @@ package struct StorageTrial {
         for note in notes {
             switch note {
             case .unfinishedGroupCut where !mayBeUnfinished && !mayLoseLog: problem("no write in flight, but \(note)")
-            case .corruptGroupTruncated where !mayLoseLog, .damageCut where !mayLoseLog:
+            case .corruptGroupTruncated where !mayLoseLog, .damageCut where !mayLoseLog,
+                .recordedEndLost where !mayLoseLog:
                 problem("no bit rot, but \(note)")
             default: break
             }

@@ -53,7 +53,7 @@ let hotModules = [
 let folders = [
     "Core": [
         "ConcordBytes", "ConcordModel", "ConcordRaft", "ConcordState", "ConcordStorage", "ConcordReplica",
-        "ConcordBackup", "ConcordCalendar", "CConcordChecksum",
+        "ConcordBackup", "ConcordCalendar", "ConcordText", "CConcordChecksum",
     ],
     "Protocols": [
         "ConcordGateway", "ConcordHTTP", "ConcordAPI", "ConcordEndpoints", "ConcordConsole", "ConcordDNS",
@@ -173,9 +173,10 @@ let package = Package(
         cModule("CConcordTasks"),
         cModule("CConcordChecksum"),
         module("ConcordBytes", ["CConcordChecksum"]),
-        module("ConcordCalendar"),
-        module("ConcordModel", ["ConcordBytes"]),
-        module("ConcordAPI", ["ConcordModel", "ConcordBytes"]),
+        module("ConcordText", ["ConcordBytes"]),
+        module("ConcordCalendar", ["ConcordText"]),
+        module("ConcordModel", ["ConcordBytes", "ConcordText"]),
+        module("ConcordAPI", ["ConcordModel", "ConcordBytes", "ConcordText"]),
         module("ConcordRaft", ["ConcordBytes"]),
         module("ConcordState", ["ConcordModel", "ConcordBytes"]),
         module("ConcordStorage", ["ConcordRaft", "ConcordBytes"]),
@@ -191,13 +192,13 @@ let package = Package(
                 "ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordState", "ConcordRaft", "ConcordModel",
                 "ConcordBytes", "ConcordCalendar",
             ]),
-        module("ConcordHTTP", ["ConcordBytes"]),
+        module("ConcordHTTP", ["ConcordBytes", "ConcordText"]),
         module("ConcordHTTP2", ["CConcordHTTP2", "ConcordBytes"]),
         module(
             "ConcordDNS",
             [
                 "ConcordConsul", "ConcordEndpoints", "ConcordGateway", "ConcordAPI", "ConcordReplica", "ConcordState",
-                "ConcordModel", "ConcordBytes",
+                "ConcordModel", "ConcordBytes", "ConcordText",
             ]),
         module(
             "ConcordZooKeeper",
@@ -215,12 +216,12 @@ let package = Package(
             "ConcordConsul",
             [
                 "ConcordGateway", "ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordState", "ConcordRaft",
-                "ConcordModel", "ConcordBytes",
+                "ConcordModel", "ConcordBytes", "ConcordText",
             ]),
         module(
             "ConcordFrontEnds",
             ["ConcordEndpoints", "ConcordEtcd", "ConcordZooKeeper", "ConcordConsul", "ConcordGateway"]),
-        module("ConcordServiceFiles", ["ConcordConsul", "ConcordAPI", "ConcordModel", "ConcordBytes"]),
+        module("ConcordServiceFiles", ["ConcordConsul", "ConcordAPI", "ConcordModel", "ConcordBytes", "ConcordText"]),
         module(
             "ConcordAgentCore",
             [
@@ -229,26 +230,28 @@ let package = Package(
             ]),
         module("ConcordConsole"),
         module("ConcordKerberos", ["CConcordKerberos", "ConcordZooKeeper"]),
-        module("ConcordLinux", ["CConcordLinux", "ConcordCalendar", "ConcordBytes"]),
-        module("ConcordProbe", ["ConcordHTTP2", "ConcordLinux", "ConcordAPI", "ConcordModel", "ConcordBytes"]),
+        module("ConcordLinux", ["CConcordLinux", "ConcordCalendar", "ConcordBytes", "ConcordText"]),
+        module(
+            "ConcordProbe",
+            ["ConcordHTTP2", "ConcordLinux", "ConcordAPI", "ConcordModel", "ConcordBytes", "ConcordText"]),
         module(
             "ConcordEndpoints",
             [
                 "ConcordGateway", "ConcordAPI", "ConcordHTTP", "ConcordBackup", "ConcordReplica", "ConcordState",
-                "ConcordModel", "ConcordBytes", "ConcordConsole", "ConcordCalendar",
+                "ConcordModel", "ConcordBytes", "ConcordConsole", "ConcordCalendar", "ConcordText",
             ]),
         module(
             "ConcordDrivers",
             [
                 "ConcordGateway", "ConcordAPI", "ConcordHTTP", "ConcordLinux", "ConcordReplica", "ConcordStorage",
-                "ConcordRaft", "ConcordModel", "ConcordBytes",
+                "ConcordRaft", "ConcordModel", "ConcordBytes", "ConcordText",
             ]),
         module(
             "ConcordAgent",
             [
                 "ConcordDrivers", "ConcordProbe", "ConcordDNS", "ConcordConsul", "ConcordEndpoints", "ConcordGateway",
                 "ConcordAPI", "ConcordHTTP", "ConcordLinux", "ConcordReplica", "ConcordModel", "ConcordBytes",
-                "ConcordServiceFiles", "ConcordAgentCore",
+                "ConcordServiceFiles", "ConcordAgentCore", "ConcordText",
             ]),
         module(
             "ConcordServer",
@@ -257,7 +260,7 @@ let package = Package(
                 "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes",
                 "ConcordCommandLine", "ConcordDNS", "ConcordZooKeeper", "ConcordGateway", "ConcordProbe",
                 "CConcordManual", "ConcordEtcd", "ConcordConsul", "ConcordAgent", "ConcordFrontEnds",
-                "ConcordCalendar", "ConcordServiceFiles", "ConcordKerberos",
+                "ConcordCalendar", "ConcordServiceFiles", "ConcordKerberos", "ConcordText",
             ]),
         module(
             "ConcordClient",
@@ -265,7 +268,7 @@ let package = Package(
                 "ConcordAPI", "ConcordModel",
                 .target(name: "ConcordHTTP", condition: socketsOnly),
                 .target(name: "ConcordLinux", condition: socketsOnly),
-                "ConcordBytes",
+                "ConcordBytes", "ConcordText",
             ]),
         module(
             "ConcordTestKit",
@@ -274,11 +277,13 @@ let package = Package(
                 "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes", "CConcordTasks", "ConcordGateway",
                 "ConcordCalendar",
             ]),
-        // It does not use this dependency, but would otherwise be built first and delay the longest chain of modules.
-        module("ConcordCommandLine", ["ConcordBytes"]),
+        module("ConcordCommandLine", ["ConcordText"]),
         module(
             "ConcordCopy",
-            ["ConcordEtcd", "ConcordZooKeeper", "ConcordHTTP2", "ConcordAPI", "ConcordModel", "ConcordBytes"]),
+            [
+                "ConcordEtcd", "ConcordZooKeeper", "ConcordHTTP2", "ConcordAPI", "ConcordModel", "ConcordBytes",
+                "ConcordText",
+            ]),
         module(
             "ConcordTool",
             [
@@ -290,12 +295,15 @@ let package = Package(
                 .target(name: "ConcordCopy", condition: socketsOnly),
                 .target(name: "ConcordEtcd", condition: socketsOnly),
                 .target(name: "ConcordHTTP2", condition: socketsOnly),
-                .target(name: "ConcordProbe", condition: socketsOnly),
+                .target(name: "ConcordProbe", condition: socketsOnly), "ConcordText",
             ]),
-        module("ConcordLoad", ["ConcordHTTP", "ConcordLinux", "ConcordBytes"]),
+        module("ConcordLoad", ["ConcordHTTP", "ConcordLinux", "ConcordBytes", "ConcordText"]),
         module(
             "ConcordBench",
-            ["ConcordLoad", "ConcordClient", "ConcordHTTP", "ConcordLinux", "ConcordCommandLine", "ConcordBytes"]),
+            [
+                "ConcordLoad", "ConcordClient", "ConcordHTTP", "ConcordLinux", "ConcordCommandLine", "ConcordBytes",
+                "ConcordText",
+            ]),
         module(
             "ConcordScripted",
             [
@@ -358,6 +366,7 @@ let package = Package(
 
         tests("RepositoryTests", ["ConcordEndpoints", "ConcordHTTP"]),
         tests("ConcordBytesTests", ["ConcordBytes"]),
+        tests("ConcordTextTests", ["ConcordText", "ConcordBytes"]),
         optimizedTests("ConcordCalendarTests", ["ConcordCalendar", "ConcordLinux", "ConcordBytes"]),
         tests("ConcordModelTests", ["ConcordModel", "ConcordBytes"]),
         tests("ConcordAPITests", ["ConcordAPI", "ConcordModel", "ConcordBytes"]),

@@ -219,17 +219,6 @@ import Testing
             is: #"{"revision":9,"services":[{"instances":1,"name":"web"}]}"#)
     }
 
-    @Test func `only plain host names and IP addresses are valid hosts`() {
-        let right = ["10.0.0.7", "fd00::7", "::ffff:10.0.0.7", "web", "web-1.example", "a_b.example", "1.example"]
-        for text in right { #expect(AddressLiteral.isHost([UInt8](text.utf8)[...]), "\(text)") }
-        let long = [String(repeating: "a", count: 64), Array(repeating: "abc", count: 64).joined(separator: ".")]
-        let wrong = [
-            "", ".", "a..b", "-a", "a b", "a;", "a\nb", "a/b", "a:80", "10.0.0.7:80", "[fd00::7]", "fe80::1%eth0",
-            "10.0.0", "10.0.0.700", "zürich.example", "$host",
-        ]
-        for text in wrong + long { #expect(!AddressLiteral.isHost([UInt8](text.utf8)[...]), "\(text)") }
-    }
-
     @Test func `an IPv6 address has brackets where a port follows`() {
         #expect(AuthorityText.text(address: "fd00::7", port: 80) == "[fd00::7]:80")
         #expect(AuthorityText.text(address: "10.0.0.7", port: 80) == "10.0.0.7:80")

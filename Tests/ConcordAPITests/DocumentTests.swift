@@ -1,4 +1,5 @@
 import ConcordAPI
+import ConcordText
 import Foundation
 import Testing
 

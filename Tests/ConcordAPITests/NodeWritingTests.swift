@@ -1,6 +1,7 @@
 import ConcordAPI
 import ConcordBytes
 import ConcordModel
+import ConcordText
 import Foundation
 import Testing
 

@@ -1,4 +1,5 @@
 import ConcordAPI
+import ConcordText
 import Testing
 
 @Suite struct ProbeAllowListTests {
@@ -6,7 +7,7 @@ import Testing
     private func misjudged(_ list: ProbeAllowList, _ targets: String, as expected: String) -> [Substring] {
         targets.split(separator: ",").filter { target in
             let words = target.split(separator: " ")
-            guard let bytes = ProbeAllowList.addressBytes(String(words[0])) else { return true }
+            guard let bytes = AddressLiteral.addressBytes(String(words[0])) else { return true }
             let refusal = list.refusal(of: bytes, port: words.count > 1 ? UInt16(words[1]) ?? 0 : 80)
             guard let refusal else { return !expected.isEmpty }
             return expected.isEmpty || !refusal.contains(expected) || !refusal.contains("--probe-allow")

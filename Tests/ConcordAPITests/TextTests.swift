@@ -1,5 +1,6 @@
 import ConcordAPI
 import ConcordBytes
+import ConcordText
 import Testing
 
 @Suite struct TextTests {

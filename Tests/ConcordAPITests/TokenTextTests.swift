@@ -15,12 +15,10 @@ import Testing
         }
     }
 
-    @Test func `a token file may have a byte-order mark, blank lines or UTF-16, but nothing else`() {
+    @Test func `a token file may have blank lines and spaces, but nothing else`() {
         let token = TokenText.token(id: "a_b", secret: String(repeating: "0f", count: 32))
         let padding = String(repeating: " ", count: TokenText.fileBytesMax - token.count)
-        var good = [token, "\u{FEFF}\r\n \(token)\r\n\r\n", token + padding].map { Array($0.utf8) }
-        good.append([0xFF, 0xFE] + "\(token)\r\n".utf8.flatMap { [$0, 0] })
-        good.append([0xFE, 0xFF] + token.utf8.flatMap { [0, $0] })
+        let good = [token, "\r\n \(token)\r\n\r\n", token + padding].map { Array($0.utf8) }
         #expect(good.allSatisfy { TokenText.token(inFile: $0) == token })
         let bad = [
             "", "concord_", "\(token)\n\(token)", "Bearer \(token)", "\(token)0", "\(token.dropLast())g",

@@ -1,4 +1,5 @@
 import ConcordAgent
+import ConcordLinux
 import ConcordModel
 import ConcordServiceFiles
 import Foundation
@@ -20,7 +21,7 @@ private struct Folder {
     }
 
     mutating func reload(_ files: [String: String]) {
-        let saved = files.map { SavedFile(path: $0, bytes: Array($1.utf8)) }
+        let saved = files.map { SavedFile(path: $0, text: $1) }
         complaints = filed.load(saved, machine: Array("Box".utf8), view: view)
     }
 
@@ -41,9 +42,9 @@ private struct Folder {
         }
         """
 
-    @Test(arguments: [("", "\n"), ("\u{FEFF}", "\r\n")])
-    func `a file of Consul gives each service its line, token and commands`(mark: String, lineEnd: String) {
-        let services = Folder(["a.json": mark + Self.consulFile.replacing("\n", with: lineEnd)]).filed.services
+    @Test(arguments: ["\n", "\r\n"])
+    func `a file of Consul gives each service its line, token and commands`(lineEnd: String) {
+        let services = Folder(["a.json": Self.consulFile.replacing("\n", with: lineEnd)]).filed.services
         #expect(services.map(\.line) == [3, 4] && services.map(\.token) == ["secret", nil])
         #expect(services.map(\.key.id) == [Array("web@box".utf8), Array("main@box".utf8)])
         let commands = services.flatMap(\.commands).map { [$0.check] + $0.arguments }
@@ -105,7 +106,7 @@ private struct Folder {
         ("{\"service\": {\"name\": \"a\",\n\"chek\": {}}}", 2, "chek"),
         ("{\"service\": {\"name\": \"a\", \"check\": {\n\"tcp\": \"a:1\",\n\"intervall\": \"1s\"}}}", 3, "intervall"),
         ("{\"service\": \"a\",\n\"prot\": 1}", 2, "prot"), ("{}\n{}", 2, "follows"),
-        ("{\n\"check\": {\"name\": \"a\", \"ttl\": \"1s\"}}", 2, "service_id"), ("{\0}\0", 1, "UTF-16"),
+        ("{\n\"check\": {\"name\": \"a\", \"ttl\": \"1s\"}}", 2, "service_id"),
         ("# a\rb = c", 1, "expected a value"), ("\n\u{A0}a = 1", 2, "no-break"),
         (" \n", 1, "empty"), ("service {\nname = web\n}", 2, "quotation marks"), ("\nservice {\n", 2, "never closed"),
         ("service {\nname = \"a\n}", 2, "string is never closed"), ("service {\nname: \"a\"}", 2, "after 'name'"),
@@ -124,7 +125,7 @@ private struct Folder {
 
     @Test func `a file beyond a limit is refused`() {
         for (piece, count, cause) in [
-            ("a = [{", 50_000, "deeply"), ("a ", 50_000, "deeply"), ("#", 1 << 20 + 1, "1 MiB"),
+            ("a = [{", 50_000, "deeply"), ("a ", 50_000, "deeply"),
         ] {
             let complaints = Folder(["a.hcl": String(repeating: piece, count: count)]).complaints
             #expect(complaints.first?.reason.contains(cause) == true, "\(complaints)")
@@ -133,6 +134,22 @@ private struct Folder {
         var folder = Folder(["a.hcl": web])
         folder.reload(["a.hcl": web, "b.hcl": checks])
         #expect(folder.complaints.first?.reason.contains("8 checks") == true && folder.checks == [["service:web"]])
+    }
+
+    @Test func `a folder's files are decoded, and one that is too large or no text is named`() throws {
+        try withScratchDirectory { path in
+            let wide = ("\u{FEFF}" + web).utf16.flatMap { [UInt8($0 & 255), UInt8($0 >> 8)] }
+            let files: [String: [UInt8]] = [
+                "a.hcl": wide, "b.json": Array(("\u{FEFF}" + own).utf8), "c.hcl": [0x23, 0xE9],
+                "d.hcl": Array(repeating: 0x23, count: (1 << 20) + 1),
+            ]
+            for (name, bytes) in files { try Descriptor.appending("\(path)/\(name)").writeAll(bytes) }
+            var folder = Folder([:])
+            let complaints = folder.filed.load(try ServiceFolder.read(path), machine: [0x61], view: folder.view)
+            #expect(folder.filed.services.count == 2 && complaints.count == 2)
+            #expect(complaints.contains { $0.text.contains("c.hcl: the file is not UTF-8 text") })
+            #expect(complaints.contains { $0.text.contains("d.hcl: the file is larger than 1 MiB") })
+        }
     }
 
     private let web = #"service { name = "web", check { tcp = "a:1", interval = "1s" } }"#

@@ -2,6 +2,7 @@ import ConcordBench
 import ConcordBytes
 import ConcordLinux
 import ConcordLoad
+import ConcordText
 import Synchronization
 import Testing
 

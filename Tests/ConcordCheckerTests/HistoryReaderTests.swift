@@ -23,24 +23,15 @@ import Testing
     ]) func `a history reads the same however it was saved`(lines: [String]) throws {
         let clean = try read(lines.joined(separator: "\n"))
         try #require(clean.operations.map(\.outcome) == [.ok])
-        for head in ["", "\u{FEFF}", "# run {1}\n", "\u{FEFF}#run\n\n// two\n; three\n"] {
+        for head in ["", "# run {1}\n", "#run\n\n// two\n; three\n"] {
             for end in ["\n", "\r\n", "\r"] {
                 let text = (head + lines.joined(separator: "\n") + "\n").replacing("\n", with: end)
-                let wide: [[[UInt8]]] = [
-                    text.utf16.map { [UInt8($0 >> 8), UInt8($0 & 255)] },
-                    text.unicodeScalars.map { scalar in [24, 16, 8, 0].map { UInt8(scalar.value >> $0 & 255) } },
-                ]
                 #expect(try read(text) == clean, "\(text.debugDescription)")
-                for units in wide {
-                    #expect(try HistoryReader.read(units.flatMap { $0 }) == clean)
-                    #expect(try HistoryReader.read(units.flatMap { $0.reversed() }) == clean)
-                }
             }
         }
     }
 
     @Test func `a file that cannot be read names the cause and the line`() {
-        #expect(refusal("{\0\"")?.message.contains("UTF-16") == true)
         #expect(refusal("Run 7\n{\"type\":\"invoke\"}")?.message.contains("neither JSON nor EDN") == true)
         #expect(refusal("- 0 :invoke :read nil\r\r\n- 0 :ok :read")?.line == 3)
     }

@@ -1,4 +1,5 @@
 import ConcordCommandLine
+import ConcordText
 import Testing
 
 private let endpoints = Flag(
@@ -144,7 +145,7 @@ private func refusal(_ line: String, _ environment: [String: String] = [:]) -> U
 
     @Test(arguments: [
         ("\u{FEFF}CONCORD_DATA", "d", #"'\u{FEFF}CONCORD_DATA' (with a byte-order mark)"#),
-        ("\u{FFFD}\u{FFFD}CONCORD_DATA", "d", "UTF-16"), ("CONCORD_DATA ", "d", "NAME=VALUE"),
+        ("\u{FFFD}\u{FFFD}CONCORD_DATA", "d", "save the file as UTF-8"), ("CONCORD_DATA ", "d", "NAME=VALUE"),
         ("CONCORD_DATA", "d\r", #"'d\r' (with a Windows line end)"#), ("CONCORD_DATA", "d ", "no spaces"),
         ("CONCORD_DATA", "\r", "is required"),
     ])

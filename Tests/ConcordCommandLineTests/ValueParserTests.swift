@@ -1,4 +1,5 @@
 import ConcordCommandLine
+import ConcordText
 import Testing
 
 @Suite struct ValueParserTests {
@@ -46,12 +47,12 @@ import Testing
     }
 
     @Test func `a host is a name, an IPv4 address or a bracketed IPv6 address`() {
-        let parser = ValueParser<HostPort>.hostPort()
-        #expect(parser.parse("localhost:80") == HostPort(host: "localhost", port: 80))
+        let parser = ValueParser<HostAndPort>.hostPort()
+        #expect(parser.parse("localhost:80") == HostAndPort(host: "localhost", port: 80))
         #expect(parser.parse("127.0.0.1:7400")?.description == "127.0.0.1:7400")
         #expect(parser.parse("[::1]:7400")?.host == "::1")
         #expect(parser.parse("[::1]:7400")?.description == "[::1]:7400")
-        #expect(ValueParser<HostPort>.hostPort(allowsPortZero: true).parse("a:0")?.port == 0)
+        #expect(ValueParser<HostAndPort>.hostPort(allowsPortZero: true).parse("a:0")?.port == 0)
         for wrong in ["", "a", ":80", "a:", "a:0", "::1:80", "[]:80", "[a]:80", "a b:80", "a/b:80", "a@b:80"] {
             #expect(parser.parse(wrong) == nil, "\(wrong)")
         }
@@ -85,19 +86,6 @@ import Testing
         #expect(ValueParser<Int>.integer(in: 1...3).parse("+1") == nil)
         #expect(ValueParser<String>.text.parse("") == nil)
         #expect(ValueParser<String>.anyText.parse("") == "")
-    }
-}
-
-@Suite struct NearestNameTests {
-    @Test func `a typo gets a suggestion but an unrelated name does not`() {
-        let names = ["endpoints", "export", "import", "ls"]
-        #expect(NearestName.of("imprt", among: names) == "import")
-        #expect(NearestName.of("exprot", among: names) == "export")
-        #expect(NearestName.of("endpoint", among: names) == "endpoints")
-        #expect(NearestName.of("l", among: names) == nil)
-        #expect(NearestName.of("rm", among: names) == nil)
-        #expect(NearestName.of("", among: names) == nil)
-        #expect(NearestName.of(String(repeating: "x", count: 1000), among: names) == nil)
     }
 }
 

@@ -1,5 +1,6 @@
 import ConcordDrivers
 import ConcordLinux
+import ConcordText
 import Synchronization
 import Testing
 

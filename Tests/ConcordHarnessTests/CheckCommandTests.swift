@@ -34,6 +34,20 @@ import Testing
     static let valid = written + #"{"type":"ok","process":1,"f":"read","value":1,"time":4000000}"# + "\n"
     static let stale = written + #"{"type":"ok","process":1,"f":"read","value":null,"time":4000000}"# + "\n"
 
+    @Test func `a history is read as its byte-order mark says, or refused with its name`() throws {
+        let wide = ("\u{FEFF}" + Self.stale).utf16.map { [UInt8($0 & 255), UInt8($0 >> 8)] }
+        let readable = [Array(("\u{FEFF}" + Self.stale).utf8), Array(wide.joined()), wide.flatMap { $0.reversed() }]
+        let unreadable = [Array(wide.dropFirst().joined()), Array(wide.joined().dropLast()), [0x23, 0xE9]]
+        try withFiles([:]) { directory in
+            for bytes in readable + unreadable {
+                try Data(bytes).write(to: URL(fileURLWithPath: "\(directory)/saved"))
+                let outcome = try run("\(directory)/saved")
+                #expect(outcome.code == (readable.contains(bytes) ? .failure : .usage))
+                #expect(readable.contains(bytes) || outcome.error.contains("saved: the file is not UTF-8 text"))
+            }
+        }
+    }
+
     @Test func `the exit code distinguishes valid, violation and unknown`() throws {
         let files = [
             "valid.jsonl": Self.valid, "stale.jsonl": Self.stale, "torn.jsonl": Self.valid + "{",

@@ -1,5 +1,6 @@
 import ConcordBytes
 import ConcordLinux
+import ConcordText
 import Testing
 
 @Suite struct EventLoopTests {

@@ -1,29 +1,10 @@
 import ConcordBytes
 import ConcordLinux
+import ConcordText
 import Glibc
 import Testing
 
 @Suite struct AddressTests {
-    @Test(arguments: [
-        ("127.0.0.1:7400", "127.0.0.1", 7400), ("localhost:0", "localhost", 0), ("[::1]:65535", "::1", 65535),
-        ("node-1.example.org:1", "node-1.example.org", 1), ("[fe80::1%eth0]:5", "fe80::1%eth0", 5),
-    ])
-    func `valid addresses are parsed and printed back unchanged`(text: String, host: String, port: Int) throws {
-        let parsed = try #require(HostAndPort(text))
-        #expect(parsed.host == host)
-        #expect(Int(parsed.port) == port)
-        #expect(parsed.description == text)
-    }
-
-    @Test(arguments: [
-        "", ":", "7400", ":7400", "host", "host:", "host:65536", "host:-1", "host:+1", "host:1x", "::1:7400",
-        "[::1]", "[host]:1", "ho st:1", "host/x:1", "host\u{0}:1", "hóst:1", "[]:1", "host:٣",
-        String(repeating: "a", count: 256) + ":1",
-    ])
-    func `an address with a missing, ambiguous or invalid host or port is rejected`(text: String) {
-        #expect(HostAndPort(text) == nil)
-    }
-
     @Test func `loopback and wildcard addresses are recognized`() throws {
         func address(_ text: String) throws -> SocketAddress {
             let target = try #require(HostAndPort(text))

@@ -1,5 +1,6 @@
 import ConcordBytes
 import ConcordLinux
+import ConcordText
 import Testing
 
 @Suite struct TLSTests {
@@ -120,7 +121,7 @@ import Testing
         }
         let cases: [(String, String)] = [
             (outcome([0xEF, 0xBB, 0xBF] + pem.flatMap { $0 == 10 ? [13, 10, 13, 10, 32] : [$0] }, key), "loads"),
-            (outcome(key + pem, pem + key), "loads"), (outcome(pem.flatMap { [$0, 0] }, key), "UTF-16"),
+            (outcome(key + pem, pem + key), "loads"),
             (outcome([], key), "empty"), (outcome(key, pem), "BEGIN CERTIFICATE"),
             (outcome(pem + pem.prefix(200), key), "incomplete"),
             (outcome(pem, Array("-----BEGIN ENCRYPTED PRIVATE KEY-----".utf8)), "passphrase"),

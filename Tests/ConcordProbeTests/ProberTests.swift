@@ -2,6 +2,7 @@ import ConcordAPI
 import ConcordLinux
 import ConcordModel
 import ConcordProbe
+import ConcordText
 import Testing
 
 @Suite struct ProberTests {

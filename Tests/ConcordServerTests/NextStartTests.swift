@@ -1,5 +1,6 @@
 import ConcordCommandLine
 import ConcordServer
+import ConcordText
 import Foundation
 import Testing
 
@@ -13,7 +14,7 @@ import Testing
         let file = URL(fileURLWithPath: "\(directory.path)/concord.env")
         try Data(Self.first.utf8).write(to: file)
         let arguments = ["serve", flag, file.path]
-        let environment = flag == "--config" ? [:] : try UnitEnvironment(Array(Self.first.utf8)).variables
+        let environment = flag == "--config" ? [:] : try EnvironmentFile(Array(Self.first.utf8)).variables
         guard case .run(let parsed) = ServerFlags.program.parse(arguments, environment: environment) else { return "" }
         let next = NextStart(arguments: arguments, parsed, processEnvironment: environment)
         if let text { try Data(text.utf8).write(to: file) } else { try FileManager.default.removeItem(at: file) }
@@ -40,17 +41,11 @@ import Testing
     }
 
     @Test func `the unit's file is judged as systemd and the unit read it`() throws {
-        #expect(try outcome("a stray line\nCONCORD_NAEM=b\nCONCORD_NAME=c") == "starts as c")
+        #expect(try outcome("CONCORD_NAEM=b\nCONCORD_NAME=c") == "starts as c")
         #expect(try outcome("\u{FEFF}# a=b\nCONCORD_NAME=c") == "starts as c")
-        #expect(try outcome("CONCORD_DATA=/data ; comment").contains("includes a comment"))
-        #expect(try outcome("export CONCORD_NAME=b").contains("has 'export' before a variable"))
+        #expect(try outcome("CONCORD_DATA=/data ; comment").contains("line 1: move the comment"))
+        #expect(try outcome("export CONCORD_NAME=b").contains("after 'export'"))
         #expect(try outcome("\u{FEFF}CONCORD_NAME=b").contains("byte-order mark"))
-        #expect(try outcome("C\0O\0").contains("UTF-16"))
-    }
-
-    @Test func `quotes, escapes and line ends have systemd's meaning`() throws {
-        let text = " A = one two \r\n#B=1\n ;C=1\n\nD=\"x\\\"\\y\n\" 'z\\' w\nE=a\\\nb\\ \nF=\nG=1 # c\nA2='open"
-        let expected = ["A": "one two", "D": "x\"\\y\nz\\w", "E": "ab ", "F": "", "G": "1 # c", "A2": "open"]
-        #expect(try UnitEnvironment(Array(text.utf8)).variables == expected)
+        #expect(try outcome("C\0O\0").contains("not UTF-8"))
     }
 }

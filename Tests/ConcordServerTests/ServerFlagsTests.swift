@@ -170,7 +170,7 @@ import Testing
     @Test func `invisible bytes stay in the secret and are reported`() throws {
         let plain = Array("0123456789abcdef".utf8)
         let wide: [UInt8] = plain.flatMap { [$0, 0] }
-        func check(_ parts: [UInt8]..., has artifact: SecretArtifact?) throws {
+        func check(_ parts: [UInt8]..., at offset: Int?) throws {
             let secret = Array(parts.joined())
             try withScratchDirectory { path in
                 try Descriptor.appending("\(path)/secret").writeAll(secret + [0x0D, 0x0A])
@@ -181,14 +181,15 @@ import Testing
                 #expect(changing.previousSecret == secret)
                 #expect(refusal(previous).contains("needs the new secret"))
             }
-            #expect(SecretArtifact.first(in: secret) == artifact)
+            #expect(SecretArtifact.firstOffset(in: secret) == offset)
         }
-        try check(plain, has: nil)
-        try check([0x20, 0x99], plain, has: nil)
-        try check([0xEF, 0xBB, 0xBF], plain, has: .byteOrderMark)
-        try check([0xFF, 0xFE], wide, has: .utf16)
-        try check(wide, has: .utf16)
-        try check(plain, [0x20], has: .surroundingSpace)
-        try check(plain, [0x0D, 0x0A], plain, has: .carriageReturn)
+        try check(plain, at: nil)
+        try check(plain, [0x0A, 0x20], plain, at: nil)
+        try check([0x20], plain, [0x99], at: nil)
+        try check([0xEF, 0xBB, 0xBF], plain, at: 0)
+        try check([0xFF, 0xFE], wide, at: 0)
+        try check(wide, at: 1)
+        try check(plain, [0x20], at: 16)
+        try check(plain, [0x0D, 0x0A], plain, at: 16)
     }
 }

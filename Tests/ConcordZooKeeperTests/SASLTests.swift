@@ -14,13 +14,9 @@ import Testing
         };
         """
 
-    @Test func `a JAAS file gives the same users however it was saved`() throws {
+    @Test func `a JAAS file gives the same users with any line ends`() throws {
         let windows = Self.file.split(separator: "\n").joined(separator: "\r\n")
-        let files: [[UInt8]] = [
-            Array(Self.file.utf8), Array(("\u{FEFF}" + windows).utf8), Self.file.utf8.map { $0 == 10 ? 13 : $0 },
-            ("\u{FEFF}" + windows).utf16.flatMap { [UInt8($0 & 255), UInt8($0 >> 8)] },
-            windows.utf16.flatMap { [UInt8($0 >> 8), UInt8($0 & 255)] },
-        ]
+        let files: [[UInt8]] = [Array(Self.file.utf8), Array(windows.utf8), Self.file.utf8.map { $0 == 10 ? 13 : $0 }]
         let expected = [Array("kafka".utf8): Array("a=b;\"é//".utf8), Array("b".utf8): Array("{".utf8)]
         for file in files { #expect(try SASLUsers(jaas: file).passwords == expected) }
     }

@@ -5,6 +5,7 @@ import ConcordEndpoints
 import ConcordGateway
 import ConcordHTTP
 import ConcordState
+import ConcordText
 
 private let endpoints = Endpoints(settings: EndpointSettings(version: "0", build: "0"))
 

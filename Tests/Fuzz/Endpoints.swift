@@ -4,6 +4,7 @@ import ConcordEndpoints
 import ConcordHTTP
 import ConcordModel
 import ConcordReplica
+import ConcordText
 
 /// Fuzzes a whole HTTP request. It must get exactly one well-formed response, never a 500, and a JSON body must pass
 /// the strict JSON check. Any resulting command must survive a round trip through the log encoding.

@@ -3,6 +3,7 @@ import ConcordBytes
 import ConcordEtcd
 import ConcordGateway
 import ConcordHTTP
+import ConcordText
 
 /// Fuzzes the JSON of etcd's gateway. A call that cannot last gets exactly one response, whose body is JSON, and leaves
 /// its connection open. Nothing may stay counted once the connections have closed.

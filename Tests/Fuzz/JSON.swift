@@ -1,5 +1,6 @@
 import ConcordAPI
 import ConcordBytes
+import ConcordText
 import FoundationEssentials
 
 /// Fuzzes a request body. The strict check must accept nothing that Foundation rejects, a decoded request must survive

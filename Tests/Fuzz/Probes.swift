@@ -1,6 +1,7 @@
 import ConcordAPI
 import ConcordModel
 import ConcordProbe
+import ConcordText
 
 /// Fuzzes the answers that probes read, and the allow-list's text; the first byte chooses. Whether a target is healthy
 /// must not depend on how its bytes are split, and no list may allow a link-local address.
@@ -39,7 +40,7 @@ private func result(of kind: Probe.Kind, _ pieces: [[UInt8]]) -> ProbeResult {
 }
 
 private func fuzzAllowList(_ text: String) {
-    if let address = ProbeAllowList.addressBytes(text) {
+    if let address = AddressLiteral.addressBytes(text) {
         precondition(ProbeAllowList.none.refusal(of: address, port: 80) != nil, "the empty list allows an address")
     }
     guard let list = try? ProbeAllowList(parsing: text) else { return }

@@ -11,9 +11,10 @@ func fuzz(_ input: [UInt8]) {
     view.address = "10.0.0.1"
     // These get the input's separate checks.
     let others = #"{"services": [{"name": "first"}, {"service": "second", "port": 1}]}"#
+    let text = String(decoding: input, as: UTF8.self)
     for path in ["b.json", "b.hcl"] {
         var filed = FiledServices()
-        let files = [SavedFile(path: "a.json", bytes: Array(others.utf8)), SavedFile(path: path, bytes: input)]
+        let files = [SavedFile(path: "a.json", text: others), SavedFile(path: path, text: text)]
         for complaint in filed.load(files, machine: Array("box".utf8), view: view) {
             precondition((1...1 + input.count { $0 == 0x0A }).contains(complaint.line), "a refusal names no line")
         }

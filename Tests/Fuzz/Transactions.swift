@@ -1,6 +1,7 @@
 import ConcordAPI
 import ConcordModel
 import ConcordState
+import ConcordText
 
 /// Fuzzes the body of a transaction. An accepted body must be strict JSON and survive the log encoding. Applying it
 /// twice must leave states that load from their images, and a refusal must change nothing.

@@ -63,10 +63,6 @@ def copy(directory, changed, switch=SWITCH):
     are all in one module, `switch` can be a file of that module."""
     if switch == SWITCH:
         changed = {file: importing_switch(text) for file, text in changed.items()}
-        # The calendar depends on no module, and could not import the switch.
-        manifest = (bugs.REPOSITORY / "Package.swift").read_text()
-        changed["Package.swift"] = manifest.replace(
-            'module("ConcordCalendar")', 'module("ConcordCalendar", ["ConcordBytes"])')
     changed = {switch: SWITCH_TEXT, **changed}
     listed = subprocess.run(
         ["git", "ls-files", "-z"], cwd=bugs.REPOSITORY, capture_output=True, text=True, check=True)

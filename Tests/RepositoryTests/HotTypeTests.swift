@@ -14,6 +14,14 @@ import Testing
         ("ReservedBytes", "Sources/Core/ConcordBytes/ReservedBytes.swift", []),
         ("ByteQueue", "Sources/Core/ConcordBytes/ByteQueue.swift", ["consume", "take"]),
         (
+            "JSONScanner", "Sources/Core/ConcordText/JSON/JSONScanner.swift",
+            [
+                "init(document", "expect", "finish", "skipScalar", "skipTrustedValue", "string", "rawString", "digits",
+                "number",
+            ]
+        ),
+        ("CivilMonth", "Sources/Core/ConcordText/CivilMonth.swift", []),
+        (
             "Key", "Sources/Core/ConcordModel/Tree/Key.swift",
             ["init(text", "parent", "name", "isBelow", "text", "separator"]
         ),

@@ -8,7 +8,7 @@ import Testing
     /// The system modules that each module may import. Unlisted modules use only the standard library.
     static let allowedSystemImports: [String: Set<String>] = [
         "ConcordAPI": ["FoundationEssentials"],
-        "ConcordLinux": ["Glibc", "Synchronization"],
+        "ConcordLinux": ["FoundationEssentials", "Glibc", "Synchronization"],
         "ConcordProbe": ["Synchronization"],
         "ConcordDrivers": ["Synchronization"],
         "ConcordServer": ["Synchronization"],

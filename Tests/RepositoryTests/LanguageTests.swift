@@ -8,7 +8,7 @@ import Testing
         "ConcordBackup", "ConcordHTTP", "ConcordEndpoints", "ConcordAPI", "ConcordSimulator", "ConcordChecker",
         "ConcordDNS", "ConcordZooKeeper", "ConcordGateway", "ConcordHTTP2", "ConcordScripted", "ConcordCalendar",
         "ConcordServiceFiles", "ConcordAgentCore", "ConcordFleet", "ConcordCopy", "ConcordEtcd", "ConcordConsul",
-        "ConcordFrontEnds",
+        "ConcordFrontEnds", "ConcordText",
     ]
 
     /// Constructs that use clocks, randomness, I/O, the environment, threads or the per-process hash seed.
@@ -18,7 +18,7 @@ import Testing
         "SystemRandomNumberGenerator", ".shuffled()", ".shuffle()", ".randomElement()", "UUID(", "arc4random",
         "print(", "debugPrint(", "dump(", "readLine(", "FileManager", "FileHandle", "ProcessInfo", "getenv(",
         "CommandLine.arguments", "DispatchQueue", "Thread(", "pthread_create", "Mutex<", "Atomic<", "async", "await",
-        "actor", "Task", "Hasher(", "hashValue",
+        "actor", "Task", "contentsOfFile", "Hasher(", "hashValue",
     ]
 
     /// The one pure file that may have a lock. It only passes a value to another thread, and decides nothing.

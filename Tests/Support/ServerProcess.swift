@@ -1,5 +1,6 @@
 import ConcordBytes
 import ConcordLinux
+import ConcordText
 import Glibc
 import Synchronization
 import Testing

@@ -41,12 +41,9 @@ extension RecordedOperation {
 
 /// Parses a history in any supported format, which it detects from the content.
 package enum HistoryReader {
-    package static func read(_ file: [UInt8]) throws(HistoryError) -> History {
-        guard let bytes = TextEncoding.utf8(file) else {
-            throw HistoryError("the file is in UTF-16 or UTF-32, but damaged or cut short", at: 0, in: [])
-        }
+    /// - Parameter bytes: UTF-8 without a byte-order mark.
+    package static func read(_ bytes: [UInt8]) throws(HistoryError) -> History {
         var scanner = ByteScanner(bytes)
-        if bytes.starts(with: [0xEF, 0xBB, 0xBF]) { scanner.position = 3 }
         scanner.skipCommentLines()
         let format = try format(of: scanner)
         var pairing = OperationPairing(expecting: bytes.count)

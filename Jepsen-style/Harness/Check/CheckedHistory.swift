@@ -60,29 +60,39 @@ struct CheckedHistory {
         throw CheckError(message: "cannot infer the model; pass '--model', one of \(all)")
     }
 
+    /// Returns the text as UTF-8. Foundation follows the byte-order mark of a file.
     static func bytes(of file: String) throws(CheckError) -> [UInt8] {
+        let text: String?
         do {
-            if file == "-" { return try bytes(of: .standardInput, expecting: 0) }
-            let attributes = try FileManager.default.attributesOfItem(atPath: realPath(file))
-            guard attributes[.type] as? FileAttributeType == .typeRegular else {
-                throw CheckError(message: "not a regular file")
-            }
-            guard let size = attributes[.size] as? Int, size <= fileBytesMax else { throw tooLarge }
-            let handle = try FileHandle(forReadingFrom: URL(fileURLWithPath: file))
-            defer { try? handle.close() }
-            return try bytes(of: handle, expecting: size)
+            text = try file == "-" ? String(bytes: standardInput(), encoding: .utf8) : Self.text(ofFile: file)
         } catch let error as CheckError {
             throw error
         } catch {
             throw CheckError(message: "cannot be read: \(error.localizedDescription)")
         }
+        guard let bytes = text.map({ Array($0.utf8) }), !bytes.contains(0) else {
+            throw CheckError(message: "the file is not UTF-8 text; save it as UTF-8")
+        }
+        return bytes
     }
 
-    /// Reads in chunks, so that a multi-gigabyte history is not held in memory twice.
-    private static func bytes(of file: FileHandle, expecting size: Int) throws -> [UInt8] {
+    private static func text(ofFile file: String) throws -> String? {
+        let attributes = try FileManager.default.attributesOfItem(atPath: realPath(file))
+        guard attributes[.type] as? FileAttributeType == .typeRegular else {
+            throw CheckError(message: "not a regular file")
+        }
+        guard let size = attributes[.size] as? Int, size <= fileBytesMax else { throw tooLarge }
+        var encoding = String.Encoding.utf8
+        do {
+            return try String(contentsOfFile: file, usedEncoding: &encoding)
+        } catch CocoaError.fileReadCorruptFile {
+            return nil
+        }
+    }
+
+    private static func standardInput() throws -> [UInt8] {
         var bytes: [UInt8] = []
-        bytes.reserveCapacity(size)
-        while let piece = try file.read(upToCount: 1 << 20), !piece.isEmpty {
+        while let piece = try FileHandle.standardInput.read(upToCount: 1 << 20), !piece.isEmpty {
             guard bytes.count + piece.count <= fileBytesMax else { throw tooLarge }
             bytes.append(contentsOf: piece)
         }

@@ -28,11 +28,11 @@ package struct RemoteCluster: Sendable {
     }
 
     private static func token(in file: String) throws -> String {
-        guard let bytes = FileManager.default.contents(atPath: file) else {
-            throw RunError("--token-file '\(file)' cannot be read")
+        var encoding = String.Encoding.utf8
+        guard let text = try? String(contentsOfFile: file, usedEncoding: &encoding) else {
+            throw RunError("--token-file '\(file)' cannot be read as a regular file in UTF-8")
         }
-        let padding = CharacterSet.whitespacesAndNewlines.union(["\u{FEFF}"])
-        let token = String(decoding: bytes, as: UTF8.self).trimmingCharacters(in: padding)
+        let token = text.trimmingCharacters(in: .whitespacesAndNewlines)
         guard !token.isEmpty, token.utf8.allSatisfy({ $0 > 32 && $0 < 127 }) else {
             throw RunError("--token-file '\(file)' must contain one token, saved as UTF-8")
         }

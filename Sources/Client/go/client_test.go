@@ -59,9 +59,17 @@ func TestAWrongSettingIsNamedWithoutItsSecret(t *testing.T) {
 	}
 }
 
-func TestATokenFileMayBeInUTF16OrEmptyForAMoment(t *testing.T) {
+func TestATokenFileInUTF16IsRefusedWithItsName(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "token")
 	os.WriteFile(file, []byte("\xff\xfe"+strings.Join(strings.Split(someToken+"\r\n", ""), "\x00")+"\x00"), 0o600)
+	_, err := newTokenSource("", file)
+	expectError(t, asError(err), ErrInvalid)
+	expectEqual(t, strings.Contains(err.Error(), file+" must hold one token and nothing else, in UTF-8"), true)
+}
+
+func TestATokenFileMayHaveAMarkOrBeEmptyForAMoment(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "token")
+	os.WriteFile(file, []byte("\uFEFF"+someToken+"\r\n\r\n"), 0o600)
 	source, err := newTokenSource("", file)
 	expectError(t, asError(err), nil)
 	os.WriteFile(file, nil, 0o600)

@@ -84,15 +84,11 @@ func readToken(path string) (string, *Error) {
 	return parseToken(string(text), "the token file "+path)
 }
 
-// parseToken never quotes the text. A token is ASCII, so dropping zeros and byte-order marks also decodes UTF-16.
+// parseToken never quotes the text.
 func parseToken(text, source string) (string, *Error) {
-	token := strings.ReplaceAll(text, "\x00", "")
-	for _, mark := range []string{"\xef\xbb\xbf", "\xff\xfe", "\xfe\xff"} {
-		token = strings.TrimPrefix(token, mark)
-	}
-	token = strings.TrimSpace(token)
+	token := strings.TrimSpace(strings.TrimPrefix(text, "\uFEFF"))
 	if len(text) > tokenFileBytesMax || !tokenForm.MatchString(token) {
-		return "", invalid("%s must hold one token and nothing else: concord_, an id, _ and 64 hexadecimal digits", source)
+		return "", invalid("%s must hold one token and nothing else, in UTF-8: concord_, an id, _ and 64 hexadecimal digits", source)
 	}
 	return token, nil
 }

@@ -1,3 +1,5 @@
+import ConcordText
+
 /// The limits that bound every search, since a member runs them on its event loop.
 package enum CalendarLimits {
     /// A list of all sixty minutes fits, with the other fields.

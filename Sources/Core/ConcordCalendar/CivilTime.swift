@@ -1,41 +1,4 @@
-/// A month of the Gregorian calendar.
-struct CivilMonth: Hashable {
-    /// 0 for January 1970.
-    let number: Int
-
-    init(number: Int) { self.number = number }
-
-    init(year: Int, month: Int) { number = (year - 1970) * 12 + month - 1 }
-
-    /// - Parameter day: 0 for 1 January 1970.
-    init(containingDay day: Int) {
-        // 400 years have 4,800 months and 146,097 days, so the estimate is off by at most one.
-        let estimate = CivilMonth(number: (day * 4800).floored(by: 146_097))
-        if day < estimate.firstDay {
-            self = estimate.previous
-        } else {
-            self = day < estimate.next.firstDay ? estimate : estimate.next
-        }
-    }
-
-    var year: Int { 1970 + number.floored(by: 12) }
-    /// From 1 to 12.
-    var month: Int { number.modulo(12) + 1 }
-    var next: CivilMonth { CivilMonth(number: number + 1) }
-    var previous: CivilMonth { CivilMonth(number: number - 1) }
-    var length: Int { next.firstDay - firstDay }
-
-    /// In days since 1970.
-    var firstDay: Int {
-        // Years are counted from March, which puts the leap day at their end.
-        let sinceYearZero = number + 1970 * 12 - 2
-        let year = sinceYearZero / 12
-        return 365 * year + year / 4 - year / 100 + year / 400 + (153 * (sinceYearZero % 12) + 2) / 5 - 719_468
-    }
-
-    /// How many days after the month's first day this weekday first comes. Sunday is 0.
-    func daysUntil(weekday: Int) -> Int { (weekday - firstDay - 4).modulo(7) }
-}
+import ConcordText
 
 /// What a wall clock shows. This module counts it in minutes since that clock showed the start of 1970, and calls
 /// that count a local minute. An instant is the same count in UTC.
@@ -52,19 +15,11 @@ enum CivilTime {
 
     /// Such as `2027-03-28T02:30`.
     static func text(_ minute: Int) -> String {
-        let day = minute.floored(by: minutesPerDay)
-        let month = CivilMonth(containingDay: day)
-        return "\(month.year)-\(month.month.twoDigits)-\((day - month.firstDay + 1).twoDigits)T"
-            + clock(minute.modulo(minutesPerDay))
+        let date = CivilDay(daysSince1970: minute.floored(by: minutesPerDay))
+        return "\(date.year)-\(date.month.twoDigits)-\(date.day.twoDigits)T" + clock(minute.modulo(minutesPerDay))
     }
 
     static func clock(_ minutes: Int) -> String { "\((minutes / 60).twoDigits):\((minutes % 60).twoDigits)" }
-}
-
-extension Int {
-    func floored(by divisor: Int) -> Int { self / divisor - (self % divisor < 0 ? 1 : 0) }
-    func modulo(_ divisor: Int) -> Int { self - floored(by: divisor) * divisor }
-    var twoDigits: String { self < 10 ? "0\(self)" : "\(self)" }
 }
 
 /// Reads ASCII text from the front.

@@ -1,3 +1,5 @@
+import ConcordText
+
 /// The local minutes that an expression matches. It knows no time zone, and searches a month at a time.
 struct CronPattern: Hashable {
     private let minutes: UInt64

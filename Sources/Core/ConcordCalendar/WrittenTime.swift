@@ -1,3 +1,5 @@
+import ConcordText
+
 /// A date or time as someone wrote it: RFC 3339, in which a space may stand for the `T`, and the offset, the seconds or
 /// the whole time of day may be left out.
 struct WrittenTime {

@@ -1,3 +1,5 @@
+import ConcordText
+
 /// A POSIX `TZ` string, with the extensions of RFC 8536 §3.3.1. It ends a zone's file, and covers all later years.
 struct YearlyZoneRule: Hashable {
     private enum Day: Hashable {

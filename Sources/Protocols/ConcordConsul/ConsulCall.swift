@@ -5,6 +5,7 @@ import ConcordHTTP
 import ConcordModel
 import ConcordReplica
 import ConcordState
+import ConcordText
 
 /// One request of a Consul client. The files in `Calls` are extensions of it.
 ///

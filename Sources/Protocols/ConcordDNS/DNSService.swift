@@ -1,5 +1,6 @@
 import ConcordBytes
 import ConcordAPI
+import ConcordText
 
 /// The listed instances of a service, without duplicates (RFC 2181 §5) and ready to answer many queries.
 package struct DNSService: Sendable {
@@ -64,22 +65,7 @@ package struct DNSService: Sendable {
 
     /// - Parameter text: has passed `AddressLiteral.isHost`.
     static func parse(_ text: ArraySlice<UInt8>) -> Host {
-        let (dot, colon) = (UInt8(ascii: "."), UInt8(ascii: ":"))
-        guard text.contains(colon) || AddressLiteral.isVersion4(text) else {
-            return .name(text.split(separator: dot).map(\.lowercased))
-        }
-        var bytes: [UInt8] = []
-        var gap: Int?
-        for group in text.split(separator: colon, omittingEmptySubsequences: false) {
-            if group.contains(dot) {
-                bytes += group.split(separator: dot).map { $0.reduce(0) { $0 * 10 + ($1 - 0x30) } }
-            } else if let number = UInt16(String(decoding: group, as: UTF8.self), radix: 16) {
-                bytes += number.wire
-            } else {
-                gap = bytes.count
-            }
-        }
-        if let gap { bytes.insert(contentsOf: repeatElement(0, count: 16 - bytes.count), at: gap) }
-        return .address(bytes)
+        AddressLiteral.addressBytes(text).map(Host.address)
+            ?? .name(text.split(separator: UInt8(ascii: ".")).map(\.lowercased))
     }
 }

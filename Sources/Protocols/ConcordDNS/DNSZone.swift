@@ -1,6 +1,7 @@
 import ConcordAPI
 import ConcordBytes
 import ConcordConsul
+import ConcordText
 
 /// The authoritative zone of the registered services, without I/O.
 ///

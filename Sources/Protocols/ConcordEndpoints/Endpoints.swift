@@ -3,6 +3,7 @@ import ConcordBytes
 package import ConcordHTTP
 import ConcordModel
 import ConcordReplica
+import ConcordText
 
 /// The HTTP API, without I/O. It translates HTTP requests into replica requests, and replies into response bytes.
 package struct Endpoints: Sendable {

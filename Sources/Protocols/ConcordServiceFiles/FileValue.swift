@@ -1,5 +1,6 @@
 import ConcordAPI
 import ConcordBytes
+import ConcordText
 
 /// Why a file cannot be used.
 struct FileFault: Error, Sendable {

@@ -7,9 +7,9 @@ package struct SavedFile: Equatable, Sendable {
     fileprivate var bytes: [UInt8] = []
     fileprivate var unreadable: String?
 
-    package init(path: String, bytes: [UInt8]) {
+    package init(path: String, text: String) {
         self.path = path
-        self.bytes = bytes
+        bytes = Array(text.utf8)
     }
 
     package init(path: String, unreadable reason: String) {
@@ -26,23 +26,12 @@ package struct SavedFile: Equatable, Sendable {
 
     fileprivate func parsed() throws(FileFault) -> FileValue {
         if let unreadable { throw FileFault(line: 0, reason: unreadable) }
-        guard bytes.count <= ServiceFileLimits.bytesMax else {
-            throw FileFault(line: 1, reason: "the file is larger than 1 MiB")
-        }
-        let text = bytes.starts(with: [0xEF, 0xBB, 0xBF]) ? Array(bytes.dropFirst(3)) : bytes
-        guard !text.prefix(4).contains(0) else {
-            throw FileFault(line: 1, reason: "the file is UTF-16; save it as UTF-8")
-        }
-        let lines = text.split(separator: 0x0A, omittingEmptySubsequences: false)
-        if let bad = lines.firstIndex(where: { !UTF8Text.isValid(Array($0)) }) {
-            throw FileFault(line: bad + 1, reason: "the text is not valid UTF-8; save it as UTF-8")
-        }
         // An editor or a template that fails leaves such a file.
-        guard let first = text.first(where: { $0 > 0x20 }) else {
+        guard let first = bytes.first(where: { $0 > 0x20 }) else {
             throw FileFault(line: 1, reason: "the file is empty; delete it to deregister its services")
         }
         let isJSON = !isHCL || first == UInt8(ascii: "{")
-        return try isJSON ? FileValue(json: text) : HCLReader.read(text)
+        return try isJSON ? FileValue(json: bytes) : HCLReader.read(bytes)
     }
 }
 

@@ -9,6 +9,7 @@ internal import ConcordLinux
 internal import ConcordModel
 internal import ConcordProbe
 internal import ConcordServiceFiles
+internal import ConcordText
 internal import Synchronization
 
 /// The process that stands for one machine. It has no data of its own. See docs/internals/decisions/0055.
@@ -191,14 +192,8 @@ package final class Agent: Sendable {
     }
 
     private func readTokens() throws(SystemError) {
-        func read(_ path: String) throws(SystemError) -> String {
-            let bytes = try Descriptor.reading(path).read(count: TokenText.fileBytesMax + 1)
-            guard let token = TokenText.token(inFile: bytes) else {
-                throw SystemError(operation: "read a token", text: "'\(path)' \(TokenText.fileRule)")
-            }
-            return token
-        }
-        let (own, lent) = (try configuration.tokenFile.map(read), try configuration.anonymousTokenFile.map(read))
+        let own = try configuration.tokenFile.map(TokenText.token(atPath:))
+        let lent = try configuration.anonymousTokenFile.map(TokenText.token(atPath:))
         tokens.withLock { known in
             guard known != (own, lent) else { return }
             // Answers are repeated only to the token that got them.

@@ -2,6 +2,7 @@ package import ConcordDNS
 package import ConcordDrivers
 package import ConcordLinux
 internal import ConcordModel
+package import ConcordText
 
 /// The settings of `concordd agent`.
 package struct AgentConfiguration: Sendable {

@@ -1,4 +1,5 @@
 internal import ConcordLinux
+internal import ConcordText
 internal import Synchronization
 
 /// A TCP port of the agent.

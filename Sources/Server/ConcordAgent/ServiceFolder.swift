@@ -10,14 +10,7 @@ package enum ServiceFolder {
             // Opening a pipe would block for ever.
             guard !Descriptor.isSpecialFile(file) else { return SavedFile(path: file, unreadable: "no regular file") }
             do throws(SystemError) {
-                let descriptor = try Descriptor.reading(file)
-                var bytes: [UInt8] = []
-                while bytes.count <= ServiceFileLimits.bytesMax, case let part = try descriptor.read(count: 1 << 16),
-                    !part.isEmpty
-                {
-                    bytes += part
-                }
-                return SavedFile(path: file, bytes: bytes)
+                return SavedFile(path: file, text: try TextFile.read(file, bytesMax: ServiceFileLimits.bytesMax))
             } catch {
                 return SavedFile(path: file, unreadable: "\(error)")
             }

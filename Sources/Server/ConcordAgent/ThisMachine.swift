@@ -1,6 +1,7 @@
 internal import ConcordAPI
 internal import ConcordLinux
 internal import ConcordModel
+internal import ConcordText
 
 // What the agent finds out about its machine without storing anything.
 

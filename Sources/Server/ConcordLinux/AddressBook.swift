@@ -1,3 +1,4 @@
+package import ConcordText
 import Synchronization
 
 /// Resolves host names, and keeps each name's addresses in the order in which they were first seen. Name servers

@@ -1,4 +1,5 @@
 package import ConcordBytes
+package import ConcordText
 
 /// A TCP connection for simple clients. Each call blocks until it completes or its deadline passes.
 package struct BlockingStream: ~Copyable, Sendable {

@@ -1,3 +1,4 @@
+package import ConcordText
 internal import Synchronization
 
 /// Looks the members' names up for the library and the agent, so that a slow name server costs its delay once, and not

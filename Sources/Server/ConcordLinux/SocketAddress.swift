@@ -1,39 +1,5 @@
 internal import CConcordLinux
-
-/// An unresolved address of the form `HOST:PORT` or `[IPV6]:PORT`.
-package struct HostAndPort: Hashable, Sendable, CustomStringConvertible {
-    package let host: String
-    package let port: UInt16
-
-    package init(host: String, port: UInt16) {
-        self.host = host
-        self.port = port
-    }
-
-    /// Parses `text`, or returns `nil` if it is malformed.
-    package init?(_ text: String) {
-        guard let colon = text.lastIndex(of: ":"), let port = UInt16(text[text.index(after: colon)...]),
-            text[text.index(after: colon)...].utf8.allSatisfy({ $0 >= 0x30 && $0 <= 0x39 })
-        else { return nil }
-        var host = text[..<colon]
-        if host.hasPrefix("["), host.hasSuffix("]") {
-            host = host.dropFirst().dropLast()
-            guard host.contains(":") else { return nil }
-        } else if host.contains(":") {
-            return nil
-        }
-        let allowed = host.utf8.allSatisfy {
-            ($0 >= 0x30 && $0 <= 0x3A) || ($0 | 0x20 >= 0x61 && $0 | 0x20 <= 0x7A) || $0 == 0x2D || $0 == 0x2E
-                || $0 == 0x5F || $0 == 0x25
-        }
-        guard !host.isEmpty, host.utf8.count <= 255, allowed else { return nil }
-        self.init(host: String(host), port: port)
-    }
-
-    package var description: String {
-        host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
-    }
-}
+package import ConcordText
 
 /// An address that a socket can listen on or connect to.
 package struct SocketAddress: Hashable, Sendable {

@@ -1,5 +1,6 @@
 internal import ConcordLinux
 internal import ConcordModel
+internal import ConcordText
 
 /// Resolves names on a bounded number of threads. All probes that wait for one name share its lookup.
 ///

@@ -2,6 +2,7 @@ package import ConcordBytes
 internal import ConcordHTTP2
 internal import ConcordLinux
 package import ConcordModel
+internal import ConcordText
 
 /// The request of an HTTP or gRPC probe and the reading of its answer, without I/O.
 package struct ProbeExchange {

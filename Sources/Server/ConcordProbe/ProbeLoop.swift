@@ -1,5 +1,6 @@
 internal import ConcordLinux
 internal import ConcordModel
+internal import ConcordText
 internal import Synchronization
 
 /// Drives all probes in flight with one epoll instance. Only one thread at a time may use it.

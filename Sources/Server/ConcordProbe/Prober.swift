@@ -1,6 +1,7 @@
 package import ConcordAPI
 package import ConcordLinux
 package import ConcordModel
+package import ConcordText
 
 /// Runs probes on a thread of its own, which ends when the prober is released. Each probe gets exactly one result.
 package final class Prober: Sendable {

@@ -1,5 +1,6 @@
 internal import ConcordAPI
 internal import ConcordLinux
+internal import ConcordText
 
 /// Decides which resolved addresses may be probed: those of the allow-list, without the ports of any member.
 struct TargetFilter {
@@ -20,7 +21,7 @@ struct TargetFilter {
 
     /// The addresses of a host that needs no lookup.
     static func literalAddresses(of host: String) -> [[UInt8]]? {
-        if let bytes = ProbeAllowList.addressBytes(host) { return [bytes] }
+        if let bytes = AddressLiteral.addressBytes(host) { return [bytes] }
         return host.lowercased() == "localhost" ? [[127, 0, 0, 1], Array(repeating: 0, count: 15) + [1]] : nil
     }
 

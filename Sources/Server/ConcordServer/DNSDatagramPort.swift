@@ -1,6 +1,7 @@
 internal import ConcordDNS
 internal import ConcordDrivers
 internal import ConcordLinux
+internal import ConcordText
 
 /// The UDP socket of the DNS responder.
 final class DNSDatagramPort: Port {
@@ -10,7 +11,7 @@ final class DNSDatagramPort: Port {
     /// - Parameter listener: the TCP socket, whose port number this one shares.
     init(
         _ frontEnd: DNSFrontEnd<DatagramSocket.ReturnPath>, beside listener: Listener,
-        at address: ServerConfiguration.Address, kind: Token.Kind
+        at address: HostAndPort, kind: Token.Kind
     )
         throws(StartFailure)
     {
@@ -18,7 +19,7 @@ final class DNSDatagramPort: Port {
         socket = try DNSDatagramPort.open(address, beside: listener, kind: kind)
     }
 
-    private static func open(_ address: ServerConfiguration.Address, beside listener: Listener, kind: Token.Kind)
+    private static func open(_ address: HostAndPort, beside listener: Listener, kind: Token.Kind)
         throws(StartFailure) -> DatagramSocket
     {
         do throws(SystemError) {

@@ -7,6 +7,7 @@ internal import ConcordEtcd
 internal import ConcordFrontEnds
 internal import ConcordGateway
 internal import ConcordLinux
+internal import ConcordText
 internal import ConcordZooKeeper
 
 /// Everything between the clients' sockets and the replica.
@@ -91,7 +92,7 @@ final class Ingress {
     }
 
     /// Returns the address with the port that the kernel has chosen.
-    private func listen(_ address: ServerConfiguration.Address, flag: String, beside other: Listener)
+    private func listen(_ address: HostAndPort, flag: String, beside other: Listener)
         throws(StartFailure) -> (Listener, String)
     {
         let opened = try Server.listener(address, kind: .port(ports.count), flag: flag, other.poller)

@@ -1,5 +1,6 @@
 package import ConcordCommandLine
 internal import ConcordLinux
+internal import ConcordText
 
 /// Finds the settings that the next start of a running member would get from `--config` and from its systemd unit.
 package struct NextStart: Sendable {
@@ -72,12 +73,9 @@ package struct NextStart: Sendable {
 
     private func unitVariables() throws(UsageError) -> [String: String] {
         guard let unitFile else { return [:] }
-        let bytes = try ServerFlags.contents(ofSettings: unitFile, named: unitFile, ServerFlags.usageError)
-        do throws(UnitEnvironment.Refusal) {
-            return try UnitEnvironment(bytes).variables
-        } catch {
-            throw ServerFlags.usageError("\(unitFile) \(error.reason)")
-        }
+        let file = try ServerFlags.settings(inFile: unitFile, isForSystemd: true, ServerFlags.usageError)
+        // An empty value replaces that of the unit, too.
+        return Dictionary(file.assignments.map { ($0.name, $0.value) }) { $1 }
     }
 
     /// A start only writes to the admin socket and the audit log.

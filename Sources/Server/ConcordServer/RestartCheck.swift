@@ -5,6 +5,7 @@ internal import ConcordLinux
 internal import ConcordRaft
 internal import ConcordReplica
 internal import ConcordStorage
+internal import ConcordText
 
 /// Tries the files and addresses that the next start of a running member would need. It does not verify the data.
 struct RestartCheck: Sendable {

@@ -3,6 +3,7 @@ internal import ConcordLinux
 internal import ConcordRaft
 internal import ConcordReplica
 internal import ConcordStorage
+internal import ConcordText
 
 // Checks the identity stored in the data directory against the command line.
 
@@ -130,8 +131,8 @@ struct Addresses {
     /// - Parameter isFormed: whether the cluster is already formed. If so, `--peer-listen` overrides this member's port
     ///   in `--cluster`, provided that the host is the same.
     init(_ configuration: ServerConfiguration, clientPort: UInt16, peerPort: UInt16, isFormed: Bool) {
-        client = "\(ServerConfiguration.Address(host: configuration.listen.host, port: clientPort))"
-        let listen = ServerConfiguration.Address(host: configuration.peerListen.host, port: peerPort)
+        client = "\(HostAndPort(host: configuration.listen.host, port: clientPort))"
+        let listen = HostAndPort(host: configuration.peerListen.host, port: peerPort)
         peerListen = "\(listen)"
         clientURL = configuration.advertisedClientURL ?? "\(configuration.tls.schemes[0])://\(client)"
         let authority = clientURL.split(separator: "/").last.map(String.init) ?? ""
@@ -143,7 +144,7 @@ struct Addresses {
         }
         let isSameHost = HostAndPort(listed)?.host == listen.host
         peer = isFormed && isSameHost ? peerListen : listed
-        let own = SocketAddress.literal(HostAndPort(host: listen.host, port: listen.port))
+        let own = SocketAddress.literal(listen)
         let told = HostAndPort(peer).flatMap(SocketAddress.literal)
         isPeerListenElsewhere = own != nil && told != nil && own != told && own?.isWildcard == false
     }

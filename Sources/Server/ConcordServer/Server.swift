@@ -8,6 +8,7 @@ internal import ConcordRaft
 internal import ConcordReplica
 internal import ConcordState
 internal import ConcordStorage
+internal import ConcordText
 
 /// Starts and runs one member.
 package enum Server {
@@ -126,11 +127,11 @@ package enum Server {
     }
 
     private static func checkSecret(_ secret: [UInt8], named name: String, log: Logger) {
-        guard let artifact = SecretArtifact.first(in: secret) else { return }
+        guard let offset = SecretArtifact.firstOffset(in: secret) else { return }
         log.warning(
             "secret_has_invisible_bytes",
             [
-                ("secret", .text(name)), ("reason", .text(artifact.rawValue)),
+                ("secret", .text(name)), ("reason", .text("byte \(offset + 1) of the cluster secret is invisible")),
                 ("advice", "these bytes are part of the secret: give every member an exact copy of the same file"),
             ])
     }
@@ -268,9 +269,8 @@ package enum Server {
         _ configuration: ServerConfiguration, _ identity: PeerIdentity, _ tls: ServerTLS, waking wakeup: Wakeup,
         log: Logger
     ) throws(SystemError) -> JoinThread? {
-        guard let join = configuration.join else { return nil }
+        guard let targets = configuration.join else { return nil }
         let addition = NewMemberDocument(id: "\(identity.id)", name: identity.name, peer: identity.peerAddress)
-        let targets = join.map { HostAndPort(host: $0.host, port: $0.port) }
         return try JoinThread(
             .init(
                 targets: targets, tls: tls.joinTargets, token: configuration.access.joinToken, addition: addition,
@@ -279,7 +279,7 @@ package enum Server {
     }
 
     static func listener(
-        _ address: ServerConfiguration.Address, kind: Token.Kind, flag: String, _ poller: Poller
+        _ address: HostAndPort, kind: Token.Kind, flag: String, _ poller: Poller
     ) throws(StartFailure) -> Listener {
         do throws(SystemError) {
             return try Listener(
@@ -298,7 +298,7 @@ package enum Server {
     }
 
     static func literal(
-        _ address: ServerConfiguration.Address, port: UInt16
+        _ address: HostAndPort, port: UInt16
     ) throws(SystemError) -> SocketAddress {
         guard let literal = SocketAddress.literal(HostAndPort(host: address.host, port: port)) else {
             throw SystemError(operation: "listen on \(address)", text: "it is not an IP address")

@@ -9,6 +9,7 @@ internal import ConcordModel
 package import ConcordRaft
 package import ConcordReplica
 internal import ConcordEtcd
+package import ConcordText
 internal import ConcordZooKeeper
 
 /// A member's startup configuration.
@@ -17,12 +18,12 @@ package struct ServerConfiguration: Sendable {
     /// Whether `--name` was omitted, so that a different stored name is no cause for a warning.
     var isNameDefault = false
     package var dataDirectory: String
-    package var listen: Address
-    package var peerListen: Address
+    package var listen: HostAndPort
+    package var peerListen: HostAndPort
     /// The initial members, including this one (`--cluster`).
     package var cluster: [ListedMember]?
     /// Client addresses of the running cluster to join (`--join`).
-    package var join: [Address]?
+    package var join: [HostAndPort]?
     var place = JoinPlace()
     /// The cluster that this member must belong to (`--cluster-id`).
     package var clusterID: ClusterID?
@@ -37,13 +38,13 @@ package struct ServerConfiguration: Sendable {
     package var access = AccessConfiguration()
     package var allowsUnauthenticated: Bool
     package var raft: RaftSettings
-    var dns: (address: Address, zone: DNSZone)?
+    var dns: (address: HostAndPort, zone: DNSZone)?
     var dnsStaleMilliseconds = DNSLimits.staleMilliseconds
-    var consulListen: Address?
+    var consulListen: HostAndPort?
     var consul = ConsulSettings()
     var servesEtcd = false
     var etcd = EtcdSettings(deriveKey: PasswordKey.derive)
-    var zooKeeper: (address: Address, settings: ZooKeeperSettings, plainAddress: Address?)?
+    var zooKeeper: (address: HostAndPort, settings: ZooKeeperSettings, plainAddress: HostAndPort?)?
     var slowRequestMilliseconds = UInt64.max
     var connectionsPerAddress: Int?
     var ioThreads = 0
@@ -63,21 +64,10 @@ package struct ServerConfiguration: Sendable {
     var nextStart: NextStart?
     package var minimumLogLevel: LogLevel
 
-    package struct Address: Equatable, Sendable, CustomStringConvertible {
-        package var host: String
-        package var port: UInt16
-
-        package init(host: String, port: UInt16) {
-            self.host = host
-            self.port = port
-        }
-
-        package var description: String { host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)" }
-    }
-
     package init(
-        name: String, dataDirectory: String, listen: Address, peerListen: Address, cluster: [ListedMember]? = nil,
-        join: [Address]? = nil, clusterID: ClusterID? = nil,
+        name: String, dataDirectory: String, listen: HostAndPort, peerListen: HostAndPort,
+        cluster: [ListedMember]? = nil,
+        join: [HostAndPort]? = nil, clusterID: ClusterID? = nil,
         advertisedClientURL: String? = nil, advertisedPeerAddress: String? = nil, secret: [UInt8] = [],
         allowsUnauthenticated: Bool = false, raft: RaftSettings = RaftSettings(),
         snapshots: SnapshotSettings = SnapshotSettings(), featureLevelMax: UInt16? = nil,
@@ -166,7 +156,7 @@ package struct ServerConfiguration: Sendable {
         return clusterListError()
     }
 
-    var listeners: [(flag: String, address: Address?)] {
+    var listeners: [(flag: String, address: HostAndPort?)] {
         [
             ("--listen", listen), ("--peer-listen", peerListen), ("--dns-listen", dns?.address),
             ("--consul-listen", consulListen), ("--zookeeper-listen", zooKeeper?.address),
@@ -175,11 +165,11 @@ package struct ServerConfiguration: Sendable {
     }
 
     private func sharedPortError() -> String? {
-        var earlier: [(flag: String, address: Address)] = []
+        var earlier: [(flag: String, address: HostAndPort)] = []
         for case (let flag, let address?) in listeners where address.port != 0 {
             for other in earlier where other.address.port == address.port {
                 // 0.0.0.0 leaves the addresses of IPv6 free.
-                func covers(_ one: Address, _ another: Address) -> Bool {
+                func covers(_ one: HostAndPort, _ another: HostAndPort) -> Bool {
                     literal(one)?.isWildcard == true && (one.host.contains(":") || !another.host.contains(":"))
                 }
                 if other.address == address || covers(address, other.address) || covers(other.address, address) {
@@ -208,7 +198,7 @@ package struct ServerConfiguration: Sendable {
 
     package var listedSelf: ListedMember? { cluster?.first { $0.name == name } }
 
-    private func literal(_ address: Address) -> SocketAddress? {
-        SocketAddress.literal(HostAndPort(host: address.host, port: address.port))
+    private func literal(_ address: HostAndPort) -> SocketAddress? {
+        SocketAddress.literal(address)
     }
 }

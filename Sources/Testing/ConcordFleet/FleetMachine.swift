@@ -49,7 +49,7 @@ final class FleetMachine: FleetHost {
         ]
         var surroundings = Surroundings(tokens: { [unowned self] in (fleet.agentToken, nil) })
         surroundings.files = {
-            files.enumerated().map { SavedFile(path: "\($0).json", bytes: Array($1.description.utf8)) }
+            files.enumerated().map { SavedFile(path: "\($0).json", text: $1.description) }
         }
         surroundings.run = { [unowned self] _, work in
             guard case .probe(let probe) = work else { throw Violation("\(name) runs a command that no file names") }

@@ -1,6 +1,7 @@
 package import ConcordBytes
 package import ConcordHTTP
 package import ConcordLinux
+package import ConcordText
 
 /// A blocking HTTP connection to one member. Sending and receiving are separate steps, so that one thread can have
 /// requests in flight on many connections.

@@ -1,5 +1,6 @@
 import ConcordBytes
 package import ConcordLinux
+package import ConcordText
 
 /// The parameters of one load run.
 package struct LoadPlan: Sendable {

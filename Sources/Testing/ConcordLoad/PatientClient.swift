@@ -1,5 +1,6 @@
 import ConcordHTTP
 package import ConcordLinux
+package import ConcordText
 import Synchronization
 
 /// Sends HTTP requests to one member, and outlasts elections and overload.

@@ -1,5 +1,6 @@
 import ConcordBytes
 package import ConcordLinux
+import ConcordText
 
 /// The machine's raw disk and network latency, reported with benchmark results to put them in context.
 package struct Probes: Sendable {

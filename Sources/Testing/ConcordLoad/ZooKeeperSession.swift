@@ -1,5 +1,6 @@
 import ConcordBytes
 package import ConcordLinux
+package import ConcordText
 
 /// A blocking ZooKeeper client for pipelined reads. Like a real one, it resumes its session after losing the
 /// connection, and sets its watches again.

@@ -1,4 +1,5 @@
 import CConcordProcess
+import ConcordClient
 package import ConcordCommandLine
 import Foundation
 
@@ -72,6 +73,22 @@ package struct Console: Sendable {
             let chunk = try handle?.readChunk() ?? readInput()
             if chunk.isEmpty { return }
             try take(chunk)
+        }
+    }
+
+    /// Returns the text of `file`, or of standard input if it is `-`, as UTF-8.
+    func readText(_ file: String, bytesMax: Int) throws(Tool.FileReadError) -> [UInt8] {
+        do {
+            guard file == "-" else { return Array(try TextInput.read(file, bytesMax: bytesMax).utf8) }
+            var bytes: [UInt8] = []
+            try read(file) { chunk in
+                bytes += chunk
+                if bytes.count > bytesMax { throw Tool.FileReadError(message: "it is too large") }
+            }
+            return Array(try TextInput.text(ofStream: bytes).utf8)
+        } catch {
+            let reason = (error as? TextInput.Failure)?.reason ?? "cannot be read: \(Tool.reason(error))"
+            throw Tool.FileReadError(message: "\(Console.inputName(file)) \(reason)")
         }
     }
 

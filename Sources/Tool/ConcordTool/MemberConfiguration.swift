@@ -1,6 +1,6 @@
-import ConcordAPI
 package import ConcordClient
 import ConcordCommandLine
+import ConcordText
 import Foundation
 
 /// Reads the environment file of the systemd unit, so that `concord` needs no flags on a member's machine.
@@ -38,36 +38,31 @@ package enum MemberConfiguration {
         func list(_ name: String) -> [Substring] {
             variables[name, default: ""].split { $0 == "," || $0.isWhitespace }
         }
-        let founders = list("CONCORD_CLUSTER").compactMap { entry -> (name: String, peer: HostPort)? in
+        let founders = list("CONCORD_CLUSTER").compactMap { entry -> (name: String, peer: HostAndPort)? in
             let parts = entry.split(separator: "=")
-            return parts.count == 2 ? HostPort(String(parts[1])).map { (String(parts[0]), $0) } : nil
+            return parts.count == 2 ? HostAndPort(String(parts[1])).map { (String(parts[0]), $0) } : nil
         }
         let siblings = founders.filter { $0.name != variables["CONCORD_NAME"] }.map {
-            EndpointURL(scheme: own.scheme, address: HostPort(host: $0.peer.host, port: own.port)).description
+            EndpointURL(scheme: own.scheme, address: HostAndPort(host: $0.peer.host, port: own.port)).description
         }
         let isUniform = Set(founders.map(\.peer.port)).count == 1
         return ((isUniform ? siblings : []) + list("CONCORD_JOIN").map(String.init))
             .compactMap { ConcordEndpoint($0)?.secured(like: [own]) }
     }
 
-    /// A file that cannot be read has no variables.
+    /// A file that cannot be read has no variables, and a line that cannot be parsed is skipped.
     private static func variables(inFile file: String) -> [String: String] {
-        guard let contents = FileManager.default.contents(atPath: file) else { return [:] }
-        return variables(in: UTF8Text.decoding(file: [UInt8](contents)) ?? [UInt8](contents))
+        let text = (try? TextInput.read(file, bytesMax: EnvironmentFile.bytesMax)) ?? ""
+        let lines = text.replacingOccurrences(of: "\\\n", with: "")
+            .split(whereSeparator: \.isNewline).filter { (try? EnvironmentFile(Array($0.utf8))) != nil }
+        return (try? EnvironmentFile(Array(lines.joined(separator: "\n").utf8)))?.variables ?? [:]
     }
 
     private static func endpoints(in variables: [String: String]) -> String? {
         if let listed = variables[endpointsVariable] { return listed }
-        guard let listen = HostPort(variables["CONCORD_LISTEN", default: ""]), listen.port != 0 else { return nil }
+        guard let listen = HostAndPort(variables["CONCORD_LISTEN", default: ""]), listen.port != 0 else { return nil }
         let host = ["0.0.0.0": "127.0.0.1", "::": "::1"][listen.host] ?? listen.host
         let scheme = variables["CONCORD_TLS_DIR"] ?? variables["CONCORD_TLS_CERT"] == nil ? "http" : "https"
-        return EndpointURL(scheme: scheme, address: HostPort(host: host, port: listen.port)).description
-    }
-
-    /// Like systemd, this skips a line that it cannot read.
-    private static func variables(in file: [UInt8]) -> [String: String] {
-        let lines = String(decoding: file, as: UTF8.self).replacingOccurrences(of: "\\\n", with: "")
-            .split(whereSeparator: \.isNewline).filter { (try? EnvironmentFile(Array($0.utf8))) != nil }
-        return (try? EnvironmentFile(Array(lines.joined(separator: "\n").utf8)))?.variables ?? [:]
+        return EndpointURL(scheme: scheme, address: HostAndPort(host: host, port: listen.port)).description
     }
 }

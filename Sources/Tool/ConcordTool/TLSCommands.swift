@@ -1,5 +1,6 @@
 import ConcordClient
 import ConcordCommandLine
+import ConcordText
 import Foundation
 
 #if SocketTransport
@@ -116,7 +117,7 @@ extension ValueParser where Value == String {
     /// A port is ignored, so that the list of `concordd --cluster` can be reused.
     fileprivate static var certificateHost: Self {
         Self(placeholder: "HOST", expectation: "a host name or an IP address") { text in
-            let host = (HostPort(text) ?? HostPort("\(text):1"))?.host ?? text
+            let host = (HostAndPort(text) ?? HostAndPort("\(text):1"))?.host ?? text
             #if SocketTransport
                 guard CertificateAuthority.alternativeName(host) != nil else { return nil }
             #endif

@@ -6,6 +6,7 @@ import ConcordLinux
 import ConcordModel
 import ConcordRaft
 import ConcordReplica
+import ConcordText
 
 /// Runs the HTTP front end behind a loopback port. The test plays the replica, and time stands still unless it moves it.
 final class ConnectionDriver {

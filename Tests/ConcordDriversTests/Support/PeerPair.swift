@@ -3,6 +3,7 @@ import ConcordDrivers
 import ConcordLinux
 import ConcordRaft
 import ConcordReplica
+import ConcordText
 
 /// Two peer networks on loopback, of which one dials the other. Time stands still at zero, so a dial that backs off is
 /// never repeated.

@@ -3,6 +3,7 @@ import ConcordBytes
 import ConcordLinux
 import ConcordModel
 import ConcordProbe
+import ConcordText
 
 /// A listener on loopback that the test's own thread serves, and a prober that may reach only loopback.
 struct MockTarget: ~Copyable {

@@ -1,5 +1,6 @@
 import ConcordBytes
 import ConcordLinux
+import ConcordText
 import Testing
 
 /// Runs `concord watch` and `concord service` as real processes.

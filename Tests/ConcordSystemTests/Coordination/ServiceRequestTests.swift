@@ -1,5 +1,6 @@
 import ConcordBytes
 import ConcordLinux
+import ConcordText
 import Testing
 
 /// Tests how service registrations are created, lost and replaced.

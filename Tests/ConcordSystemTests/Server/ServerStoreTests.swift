@@ -80,7 +80,7 @@ import Testing
         let rows: [(line: String, input: String, ExitCode, shown: String)] = [
             ("txn -", "\u{FEFF}\r\n\(create)\r\n", .success, "succeeded at revision 1\nput /a created\n"),
             ("txn - --json", create, .failure, #"{"succeeded":false,"revision":1,"results":[]}"#),
-            ("txn -", "{\0}", .failure, "neither UTF-8 nor UTF-16"), ("txn move.json", "", .usage, "put '@' before"),
+            ("txn -", "{\0}", .failure, "is not UTF-8 text"), ("txn move.json", "", .usage, "put '@' before"),
             ("txn {} --fencing-token 9@/l", "", .failure, "stale_token"),
             ("put /a -", "x\ny\n", .success, "2"), ("history /a", "", .success, "Z put x\\ny\\n\n1 "),
             ("diff /a@1", "", .success, "--- /a@1\n+++ /a\n@@ -1,1 +1,2 @@\n x\n+y\n"),

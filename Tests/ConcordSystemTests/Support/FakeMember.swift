@@ -1,6 +1,7 @@
 import ConcordBytes
 import ConcordHTTP
 import ConcordLinux
+import ConcordText
 import Synchronization
 
 /// A stub member that serves scripted responses over real sockets.

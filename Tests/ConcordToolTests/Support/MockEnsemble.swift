@@ -1,5 +1,6 @@
 import ConcordBytes
 import ConcordLinux
+import ConcordText
 import ConcordZooKeeper
 import Synchronization
 

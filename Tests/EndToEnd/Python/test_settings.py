@@ -47,11 +47,14 @@ class Settings(Scripted):
             concord.Client(token=OLD).get("/a")
         self.assertEqual(self.tokens_sent(), [OLD, NEW, OLD])
 
-    def test_token_files_of_any_editor_work(self):
-        for encoding in ["ascii", "utf-8-sig", "utf-16"]:
+    def test_a_token_file_is_utf8_with_or_without_a_mark(self):
+        for encoding in ["ascii", "utf-8-sig"]:
             self.file.write_text(f"{OLD}\r\n", encoding)
             concord.Client(self.endpoints, token_file=self.file).get("/a")
-        self.assertEqual(self.tokens_sent(), [OLD] * 3)
+        self.assertEqual(self.tokens_sent(), [OLD] * 2)
+        self.file.write_text(OLD, "utf-16")
+        with self.assertRaisesRegex(ValueError, f"{self.file.name}.* in UTF-8"):
+            concord.Client(self.endpoints, token_file=self.file)
 
     def test_a_misplaced_token_is_refused_and_not_quoted(self):
         for arguments in [{"token": f"Bearer {OLD}"}, {"token": f"{OLD}\r\nX: y"}, {"token_file": OLD}]:

@@ -24,7 +24,7 @@ package final class TokenTransport: ConcordTransport {
         }
         guard token == nil else { throw ConcordError(.invalidArgument, detail: "set either token or tokenFile") }
         let header = try TokenTransport.header(fromFile: file)
-        state.withLock { $0 = State(header: header, file: TokenTransport.isRegular(file) ? file : nil) }
+        state.withLock { $0 = State(header: header, file: TextInput.isRegular(file) ? file : nil) }
     }
 
     func set(_ token: String?) throws(ConcordError) {
@@ -83,7 +83,7 @@ package final class TokenTransport: ConcordTransport {
             return (state.header, state.file)
         }
         // A file that is being rewritten may be missing or empty for a moment.
-        guard let dueFile, TokenTransport.isRegular(dueFile), let header = try? TokenTransport.header(fromFile: dueFile)
+        guard let dueFile, TextInput.isRegular(dueFile), let header = try? TokenTransport.header(fromFile: dueFile)
         else { return known }
         return state.withLock { state in
             if state.file != nil { state.header = header }
@@ -91,26 +91,16 @@ package final class TokenTransport: ConcordTransport {
         }
     }
 
-    /// A pipe or a terminal is read only once, because opening it again could block for ever.
-    static func isRegular(_ path: String) -> Bool {
-        let target = URL(fileURLWithPath: path).resolvingSymlinksInPath().path
-        return (try? FileManager.default.attributesOfItem(atPath: target))?[.type] as? FileAttributeType == .typeRegular
-    }
-
     private static func header(fromFile path: String) throws(ConcordError) -> String {
         guard TokenText.token(inFile: [UInt8](path.utf8)) == nil else {
             throw ConcordError(.invalidArgument, detail: "a token was given in place of the path of a token file")
         }
-        let data: Data?
-        do {
-            let handle = try FileHandle(forReadingFrom: URL(fileURLWithPath: path))
-            defer { try? handle.close() }
-            data = try handle.read(upToCount: TokenText.fileBytesMax + 1)
-        } catch {
-            throw ConcordError(
-                .invalidArgument, detail: "the token file '\(path)' cannot be read: \(error.localizedDescription)")
+        let source = "the token file '\(path)'"
+        let text: String
+        do { text = try TextInput.read(path, bytesMax: TokenText.fileBytesMax) } catch {
+            throw ConcordError(.invalidArgument, detail: "\(source) \(error.reason)")
         }
-        return try header([UInt8](data ?? Data()), source: "the token file '\(path)'")
+        return try header(Array(text.utf8), source: source)
     }
 
     private static func header(_ bytes: [UInt8], source: String) throws(ConcordError) -> String {

@@ -1,3 +1,5 @@
+import ConcordText
+
 #if SocketTransport && os(Linux)
     import ConcordLinux
 #else

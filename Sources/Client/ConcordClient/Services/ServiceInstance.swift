@@ -1,4 +1,5 @@
 import ConcordAPI
+import ConcordText
 
 /// One process of a service, with its network address.
 public struct ServiceInstance: Hashable, Sendable {

@@ -10,23 +10,18 @@ package struct PrivateAuthorities: Sendable {
     package init(path: String) throws(ConcordError) {
         self.path = path
         let first = try certificates()
-        if !TokenTransport.isRegular(path) { fixed = first }
+        if !TextInput.isRegular(path) { fixed = first }
     }
 
     /// Reads a regular file again, and returns its certificates in DER. There is at least one.
     package func certificates() throws(ConcordError) -> [[UInt8]] {
         if let fixed { return fixed }
         func problem(_ text: String) -> ConcordError { ConcordError(.invalidArgument, detail: "\(path) \(text)") }
-        let bytes: Data
-        do {
-            let file = try FileHandle(forReadingFrom: URL(fileURLWithPath: path))
-            defer { try? file.close() }
-            bytes = try file.read(upToCount: ClientLimits.authoritiesBytesMax + 1) ?? Data()
-        } catch {
-            throw problem("cannot be read: \(error.localizedDescription)")
+        let text: String
+        do { text = try TextInput.read(path, bytesMax: ClientLimits.authoritiesBytesMax) } catch {
+            throw problem(error.reason)
         }
-        guard bytes.count <= ClientLimits.authoritiesBytesMax else { throw problem("is too large for a PEM file") }
-        let blocks = String(decoding: bytes, as: UTF8.self).components(separatedBy: "-----BEGIN CERTIFICATE-----")
+        let blocks = text.components(separatedBy: "-----BEGIN CERTIFICATE-----")
         guard blocks.count > 1 else { throw problem("holds no certificate in PEM format") }
         return try blocks.dropFirst().map { block throws(ConcordError) in
             let parts = block.components(separatedBy: "-----END CERTIFICATE-----")

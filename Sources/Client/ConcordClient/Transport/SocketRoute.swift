@@ -1,5 +1,6 @@
 #if SocketTransport && os(Linux)
     import ConcordLinux
+    import ConcordText
 
     /// An endpoint, and which of its host name's addresses to try first. Each route has its own connections.
     struct SocketRoute: Hashable, Sendable {

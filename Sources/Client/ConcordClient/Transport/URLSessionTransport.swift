@@ -1,5 +1,6 @@
 #if URLSessionTransport || !SocketTransport || !os(Linux)
     import ConcordAPI
+    import ConcordText
     import Foundation
     import Synchronization
 

@@ -1,4 +1,4 @@
-import ConcordAPI
+import ConcordText
 
 /// The address of a member, or of a proxy in front of members: `http://HOST:PORT[/PREFIX]`.
 public struct ConcordEndpoint: Hashable, Sendable {
@@ -30,18 +30,16 @@ public struct ConcordEndpoint: Hashable, Sendable {
         let needsScheme = isURL || !prefix.isEmpty
         let defaultPort: UInt16 = !needsScheme ? 7400 : named == "https" ? 443 : 80
         guard named != nil || !needsScheme, ConcordEndpoint.isPrefix(prefix),
-            let (host, port) = ConcordEndpoint.hostAndPort(rest[..<slash], defaultPort: defaultPort)
+            let address = HostAndPort(rest[..<slash], defaultPort: defaultPort), address.port > 0
         else { return nil }
         scheme = named ?? "http"
-        self.host = host
-        self.port = port
+        host = address.host
+        port = address.port
         pathPrefix = String(prefix)
     }
 
     /// `HOST:PORT`, as sent in the `Host` header.
-    public var authority: String {
-        (host.utf8.contains(UInt8(ascii: ":")) ? "[\(host)]:" : host + ":") + String(port)
-    }
+    public var authority: String { HostAndPort(host: host, port: port).description }
 
     /// Whether both have the same scheme, host, port and prefix.
     public static func == (first: Self, second: Self) -> Bool {
@@ -74,45 +72,8 @@ public struct ConcordEndpoint: Hashable, Sendable {
         return segments.first != "v1"
             && segments.allSatisfy { segment in
                 !["", ".", ".."].contains(segment)
-                    && segment.utf8.allSatisfy { isHostByte($0) || "~:@".utf8.contains($0) }
+                    && segment.utf8.allSatisfy { HostAndPort.isNameByte($0) || "~:@".utf8.contains($0) }
             }
-    }
-
-    private static func hostAndPort(_ text: Substring, defaultPort: UInt16) -> (String, UInt16)? {
-        var host = text
-        var port = defaultPort
-        let closing = text.lastIndex(of: "]")
-        if let colon = text.lastIndex(of: ":"), closing.map({ $0 < colon }) ?? true {
-            let digits = text[text.index(after: colon)...]
-            guard !digits.isEmpty, digits.utf8.allSatisfy(isDigit), let number = UInt16(digits), number > 0 else {
-                return nil
-            }
-            port = number
-            host = text[..<colon]
-        }
-        if host.hasPrefix("["), host.hasSuffix("]") {
-            let inner = host.dropFirst().dropLast()
-            guard inner.contains(":"), inner.utf8.allSatisfy({ isHostByte($0) || $0 == UInt8(ascii: ":") }) else {
-                return nil
-            }
-            return (String(inner), port)
-        }
-        guard !host.isEmpty, host.utf8.allSatisfy(isHostByte) else { return nil }
-        return (String(host), port)
-    }
-
-    private static func isDigit(_ byte: UInt8) -> Bool {
-        byte >= UInt8(ascii: "0") && byte <= UInt8(ascii: "9")
-    }
-
-    private static func isHostByte(_ byte: UInt8) -> Bool {
-        switch byte {
-        case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"), UInt8(ascii: "."),
-            UInt8(ascii: "-"), UInt8(ascii: "_"):
-            true
-        default:
-            isDigit(byte)
-        }
     }
 }
 

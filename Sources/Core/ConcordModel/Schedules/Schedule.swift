@@ -1,3 +1,5 @@
+import ConcordText
+
 /// Divides UTC into numbered periods. Times are milliseconds since 1970.
 package struct Schedule: Hashable, Sendable {
     package enum Length: Hashable, Sendable {
@@ -47,10 +49,7 @@ package struct Schedule: Hashable, Sendable {
     package func number(at time: Int64) -> Int64 {
         let time = time - offset
         if case .fixed(let milliseconds) = length { return (time - Self.firstMonday).flooredQuotient(milliseconds) }
-        // 400 years have 4,800 months and 146,097 days, so the estimate is off by at most one.
-        let estimate = (time.flooredQuotient(Self.day) * 4800).flooredQuotient(146_097)
-        if time < Self.start(ofMonth: estimate) { return estimate - 1 }
-        return time < Self.start(ofMonth: estimate + 1) ? estimate : estimate + 1
+        return Int64(CivilMonth(containingDay: Int(time.flooredQuotient(Self.day))).number)
     }
 
     private func start(of number: Int64) -> Int64 {
@@ -59,13 +58,7 @@ package struct Schedule: Hashable, Sendable {
     }
 
     /// - Parameter number: 0 for January 1970.
-    private static func start(ofMonth number: Int64) -> Int64 {
-        // Years are counted from March, which puts the leap day at their end.
-        let sinceYearZero = number + 1970 * 12 - 2
-        let year = sinceYearZero / 12
-        let daysInYear = (153 * (sinceYearZero % 12) + 2) / 5
-        return (365 * year + year / 4 - year / 100 + year / 400 + daysInYear - 719_468) * day
-    }
+    private static func start(ofMonth number: Int64) -> Int64 { Int64(CivilMonth(number: Int(number)).firstDay) * day }
 }
 
 extension Int64 {

@@ -94,11 +94,9 @@ package enum TokenText {
         return found.sorted { $0.lowerBound < $1.lowerBound }
     }
 
-    /// Extracts the token from a file or variable, or returns `nil` if it holds anything else. A token is ASCII, so
-    /// dropping zero bytes and byte-order marks also decodes UTF-16.
+    /// Extracts the token from the text of a file or variable, or returns `nil` if it holds anything else.
     package static func token(inFile bytes: [UInt8]) -> String? {
-        let text = bytes.drop { [0xEF, 0xBB, 0xBF, 0xFE, 0xFF].contains($0) }.filter { $0 != 0 }
-        let words = Array(text).split { [0x20, 0x09, 0x0A, 0x0D].contains($0) }
+        let words = bytes.split { [0x20, 0x09, 0x0A, 0x0D].contains($0) }
         guard bytes.count <= fileBytesMax, words.count == 1, principal(of: words[0]) != .invalid else { return nil }
         return String(decoding: words[0], as: UTF8.self)
     }

@@ -1,4 +1,5 @@
 package import ConcordModel
+import ConcordText
 
 /// A health check in a registration. Durations are texts such as `500ms`, and absent members have their defaults.
 package struct CheckRequest: Codable, Equatable, Sendable {

@@ -1,3 +1,5 @@
+import ConcordText
+
 #if os(Linux)
     import FoundationEssentials
 #else

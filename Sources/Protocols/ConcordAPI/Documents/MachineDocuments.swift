@@ -1,4 +1,5 @@
 package import ConcordModel
+import ConcordText
 
 /// The response to `GET /v1/machines`.
 package struct MachineListDocument: Codable, Equatable, Sendable {

@@ -1,3 +1,5 @@
+import ConcordText
+
 #if os(Linux)
     import FoundationEssentials
 #else
@@ -57,24 +59,22 @@ package enum JSONDocument {
     package static func decodeRequest<Document: RequestDocument>(
         _ type: Document.Type, from bytes: [UInt8]
     ) throws(Problem) -> Document {
+        let names: (own: StrictJSON.Names, inList: StrictJSON.Names)?
         do {
-            try StrictJSON.check(bytes)
+            names = try StrictJSON.memberNames(of: bytes, list: Document.elementMembers?.array)
         } catch {
             throw Problem(.invalidRequest, error.detail(in: bytes))
         }
-        let decoder = JSONDecoder()
-        guard let object = try? decoder.decode(MemberNames.self, from: Data(bytes)) else {
-            throw Problem(.invalidRequest, "the body must be a JSON object")
-        }
-        try refuseUnknown(object.names, of: "the body", known: Document.members)
-        for (member, form) in Document.forms where !object.names.contains(member) {
+        guard let names else { throw Problem(.invalidRequest, "the body must be a JSON object") }
+        try refuseUnknown(names.own, of: "the body", known: Document.members)
+        for (member, form) in Document.forms where !names.own.contains(Array(member.utf8)) {
             throw Problem(.invalidRequest, "the member '\(member)' of the body is missing: send \(form)")
         }
         if let (array, members) = Document.elementMembers {
-            try refuseUnknown(object.names(inElementsOf: array), of: "an element of \(array)", known: members)
+            try refuseUnknown(names.inList, of: "an element of \(array)", known: members)
         }
         do {
-            return try decoder.decode(type, from: Data(bytes))
+            return try JSONDecoder().decode(type, from: Data(bytes))
         } catch let error as DecodingError {
             throw Problem(.invalidRequest, describe(error))
         } catch {
@@ -82,12 +82,14 @@ package enum JSONDocument {
         }
     }
 
-    private static func refuseUnknown(_ names: [String], of subject: String, known members: [String]) throws(Problem) {
-        for name in names.sorted() where !members.contains(name) {
-            let known = members.map { "\"\($0)\"" }.joined(separator: ", ")
-            let shown = UTF8Text.quoted([UInt8](name.utf8)[...])
-            throw Problem(.invalidRequest, "\(subject) has the unknown member \(shown); it may have \(known)")
-        }
+    private static func refuseUnknown(_ names: StrictJSON.Names, of subject: String, known members: [String])
+        throws(Problem)
+    {
+        let unknown = names.lazy.filter { name in !members.contains { $0.utf8.elementsEqual(name) } }
+        guard let name = unknown.min(by: { $0.lexicographicallyPrecedes($1) }) else { return }
+        let known = members.map { "\"\($0)\"" }.joined(separator: ", ")
+        let shown = UTF8Text.quoted(name[...])
+        throw Problem(.invalidRequest, "\(subject) has the unknown member \(shown); it may have \(known)")
     }
 
     /// Decodes a reply body; returns `nil` if it is malformed.
@@ -131,30 +133,5 @@ package enum JSONDocument {
             }
         }
         return "the member \(UTF8Text.quoted([UInt8](names.utf8)[...])) of the body \(what)"
-    }
-}
-
-/// The keys of a JSON object.
-private struct MemberNames: Decodable {
-    private let members: KeyedDecodingContainer<AnyName>
-
-    var names: [String] { members.allKeys.map(\.stringValue) }
-
-    private struct AnyName: CodingKey {
-        var stringValue: String
-        var intValue: Int? { nil }
-
-        init?(stringValue: String) { self.stringValue = stringValue }
-        init?(intValue: Int) { nil }
-    }
-
-    init(from decoder: any Decoder) throws {
-        members = try decoder.container(keyedBy: AnyName.self)
-    }
-
-    /// Returns nothing if the member is not an array of objects, which decoding the document then reports.
-    func names(inElementsOf array: String) -> [String] {
-        guard let key = AnyName(stringValue: array) else { return [] }
-        return (try? members.decode([MemberNames].self, forKey: key))?.flatMap(\.names) ?? []
     }
 }

@@ -1,4 +1,5 @@
 package import ConcordBytes
+import ConcordText
 
 #if os(Linux)
     import FoundationEssentials

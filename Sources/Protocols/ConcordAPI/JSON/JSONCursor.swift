@@ -1,21 +1,22 @@
 import ConcordBytes
+import ConcordText
 
 /// Reads a large request in one pass, as strictly as `StrictJSON`. The caller names the type that must come next, so
 /// reading stops at the first value that the schema does not allow and nothing is built for it.
 package struct JSONCursor {
-    private let bytes: [UInt8]
-    package private(set) var position = 0
+    private var scanner: JSONScanner
     /// The member whose value is being read, for messages.
     private var member: String?
 
+    package var position: Int { scanner.position }
+    private var bytes: [UInt8] { scanner.bytes }
+
     package init(_ bytes: [UInt8]) throws(Problem) {
-        guard !bytes.isEmpty else { throw Problem(JSONError(.empty, at: 0)) }
-        guard UTF8Text.isValid(bytes) else { throw Problem(JSONError(.notUTF8, at: 0)) }
-        self.bytes = bytes
+        do { scanner = try JSONScanner(document: bytes) } catch { throw Problem(.invalidRequest, error.detail) }
     }
 
     mutating func finish() throws(Problem) {
-        guard peek() == nil else { throw problem(JSONError(.trailingBytes, at: position)) }
+        do { try scanner.finish() } catch { throw problem(error) }
     }
 
     /// Reads an object, calling `value` to read each member.
@@ -93,7 +94,7 @@ package struct JSONCursor {
         guard peek() != UInt8(ascii: "\"") else { return String(decoding: try string(), as: UTF8.self) }
         let text = bytes[position...].prefix { $0.isASCIIDigit || "+-.eE".utf8.contains($0) }
         guard !text.isEmpty else { throw expected("a number or a string") }
-        position = text.endIndex
+        scanner.position = text.endIndex
         return String(decoding: text, as: UTF8.self)
     }
 
@@ -109,30 +110,16 @@ package struct JSONCursor {
 
     package mutating func string() throws(Problem) -> [UInt8] {
         guard peek() == UInt8(ascii: "\"") else { throw expected("a string in quotation marks") }
-        var scan = JSONStringScan(bytes: bytes, position: position)
-        defer { position = scan.position }
-        do {
-            try scan.scan()
-            let text = bytes[position + 1..<scan.position - 1]
-            guard text.contains(UInt8(ascii: "\\")) else { return Array(text) }
-            scan.position = position
-            scan.decoded = []
-            try scan.scan()
-            return scan.decoded ?? []
-        } catch {
-            throw problem(error)
-        }
+        do { return try scanner.string() } catch { throw problem(error) }
     }
 
     mutating func integer() throws(Problem) -> Int64 {
         guard let first = peek(), first.isASCIIDigit || first == UInt8(ascii: "-") else { throw expected("a number") }
-        var scan = JSONNumberScan(bytes: bytes, position: position)
-        do { try scan.check() } catch { throw problem(error) }
-        guard let number = Int64(String(decoding: bytes[position..<scan.position], as: UTF8.self)) else {
-            throw expected("a whole number")
-        }
-        position = scan.position
-        return number
+        let range: Range<Int>
+        do { range = try scanner.number() } catch { throw problem(error) }
+        if let number = Int64(String(decoding: bytes[range], as: UTF8.self)) { return number }
+        scanner.position = range.lowerBound
+        throw expected("a whole number")
     }
 
     mutating func unsigned() throws(Problem) -> UInt64 {
@@ -147,22 +134,10 @@ package struct JSONCursor {
     }
 
     /// Consumes a token if it comes next.
-    package mutating func take(_ token: StaticString) -> Bool {
-        guard peek() != nil, bytes[position...].starts(with: token) else { return false }
-        position += token.utf8CodeUnitCount
-        return true
-    }
+    package mutating func take(_ token: StaticString) -> Bool { scanner.take(token) }
 
     /// Skips white space and returns the next byte.
-    package mutating func peek() -> UInt8? {
-        while position < bytes.count {
-            switch bytes[position] {
-            case 0x20, 0x09, 0x0A, 0x0D: position += 1
-            default: return bytes[position]
-            }
-        }
-        return nil
-    }
+    package mutating func peek() -> UInt8? { scanner.peek() }
 
     private func expected(_ what: String) -> Problem {
         guard position < bytes.count else { return problem(JSONError(.unexpectedEnd, at: position)) }
@@ -172,8 +147,4 @@ package struct JSONCursor {
     }
 
     private func problem(_ error: JSONError) -> Problem { Problem(.invalidRequest, error.detail(in: bytes)) }
-}
-
-extension Problem {
-    fileprivate init(_ error: JSONError) { self.init(.invalidRequest, error.detail) }
 }

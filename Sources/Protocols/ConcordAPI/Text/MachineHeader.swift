@@ -1,5 +1,6 @@
 import ConcordBytes
 package import ConcordModel
+import ConcordText
 
 /// The header `Concord-Machine`, with which an agent passes on a request: `NAME;ADDRESS;SECRET`, and `;file` for one
 /// that the agent itself makes for a service file.

@@ -1,4 +1,5 @@
 import ConcordBytes
+import ConcordText
 
 /// The reason a path is invalid.
 package enum PathError: Error, Equatable, Sendable, CaseIterable {

@@ -1,4 +1,5 @@
 import ConcordBytes
+import ConcordText
 
 /// The addresses that a member may probe, as given by `--probe-allow`.
 ///
@@ -57,7 +58,7 @@ package struct ProbeAllowList: Equatable, Sendable {
 
     /// Judges a host that is an IP address without brackets. A name passes, because it is judged once it is resolved.
     package func refusal(ofHost host: String, port: UInt16) -> String? {
-        ProbeAllowList.addressBytes(host).flatMap { refusal(of: $0, port: port) }
+        AddressLiteral.addressBytes(host).flatMap { refusal(of: $0, port: port) }
     }
 
     /// Returns the 4 bytes of the IPv4 address that an IPv6 address stands for, or else the address itself.
@@ -129,33 +130,9 @@ package struct ProbeAllowList: Equatable, Sendable {
         return (entry[..<index], entry[(index + 1)...])
     }
 
-    /// Converts an IP address without brackets to its 4 or 16 bytes. Returns `nil` for any other text.
-    package static func addressBytes(_ text: String) -> [UInt8]? { addressBytes(ArraySlice(text.utf8)) }
-
     package static func isLoopback(_ host: String) -> Bool {
-        guard let address = addressBytes(host).map(unwrapped) else { return false }
+        guard let address = AddressLiteral.addressBytes(host).map(unwrapped) else { return false }
         return address.count == 4 ? address[0] == 127 : address.drop { $0 == 0 } == [1]
-    }
-
-    fileprivate static func addressBytes(_ text: ArraySlice<UInt8>) -> [UInt8]? {
-        if AddressLiteral.isVersion4(text) {
-            return text.split(separator: UInt8(ascii: ".")).map { $0.reduce(0) { $0 * 10 + ($1 - 0x30) } }
-        }
-        guard AddressLiteral.isVersion6(text) else { return nil }
-        var bytes: [UInt8] = []
-        var gap = 0
-        for group in text.split(separator: UInt8(ascii: ":"), omittingEmptySubsequences: false) {
-            if group.isEmpty {
-                gap = bytes.count
-            } else if group.contains(UInt8(ascii: ".")) {
-                bytes += addressBytes(group) ?? []
-            } else {
-                let value = group.reduce(UInt16(0)) { $0 << 4 | UInt16($1.hexadecimalValue ?? 0) }
-                bytes += [UInt8(value >> 8), UInt8(value & 0xFF)]
-            }
-        }
-        bytes.insert(contentsOf: repeatElement(0, count: 16 - bytes.count), at: gap)
-        return bytes
     }
 }
 
@@ -180,9 +157,8 @@ private struct Network: Equatable {
 
     init(parsing text: ArraySlice<UInt8>) throws(ProbeAllowList.ParseError) {
         let parts = text.split(separator: UInt8(ascii: "/"), maxSplits: 1, omittingEmptySubsequences: false)
-        var host = parts[0]
-        if host.first == UInt8(ascii: "["), host.last == UInt8(ascii: "]") { host = host.dropFirst().dropLast() }
-        guard let bytes = ProbeAllowList.addressBytes(host), let address = Network(bytes: bytes) else {
+        let host = HostAndPort.insideBrackets(parts[0]) ?? parts[0]
+        guard let bytes = AddressLiteral.addressBytes(host), let address = Network(bytes: bytes) else {
             throw .init(description: "is not an IP address or a network, such as 10.0.0.0/8 or fd00::/8")
         }
         self = address

@@ -1,5 +1,6 @@
 import ConcordBytes
 package import ConcordModel
+import ConcordText
 
 // Parses and shows the targets of checks. An error never quotes a target or a header's value, which may hold a secret.
 
@@ -92,17 +93,14 @@ extension Probe {
     private static func authority(_ text: ArraySlice<UInt8>, defaultPort: UInt16?, _ form: String) throws(Problem) -> (
         host: String, port: UInt16
     ) {
-        let isBracketed = text.first == UInt8(ascii: "[")
-        let host = text.dropFirst(isBracketed ? 1 : 0).prefix { $0 != UInt8(ascii: isBracketed ? "]" : ":") }
-        let rest = text[host.endIndex...].dropFirst(isBracketed ? 1 : 0)
-        guard
-            isBracketed ? host.endIndex < text.endIndex && AddressLiteral.isVersion6(host) : AddressLiteral.isHost(host)
-        else {
+        let (written, digits) = HostAndPort.split(text)
+        let inner = HostAndPort.insideBrackets(written)
+        let host = inner ?? written
+        guard inner == nil ? AddressLiteral.isHost(host) : AddressLiteral.isVersion6(host) else {
             throw Problem(
                 .invalidRequest, "\(form), where HOST is a name, an IPv4 address or an IPv6 address in brackets")
         }
-        let written = rest.first == UInt8(ascii: ":") ? DecimalDigits.number(rest.dropFirst()) : nil
-        guard let port = rest.isEmpty ? defaultPort : written.flatMap({ UInt16(exactly: $0) }), port > 0 else {
+        guard let port = digits.map(HostAndPort.port) ?? defaultPort, port > 0 else {
             throw Problem(.invalidRequest, "\(form), where PORT is from 1 to 65535")
         }
         return (String(decoding: host, as: UTF8.self), port)

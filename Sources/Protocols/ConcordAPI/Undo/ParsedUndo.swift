@@ -1,5 +1,6 @@
 import ConcordBytes
 package import ConcordModel
+import ConcordText
 
 /// A validated body of `POST /v1/undo`.
 package struct ParsedUndo: Sendable {

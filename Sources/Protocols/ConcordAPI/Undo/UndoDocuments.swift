@@ -1,4 +1,5 @@
 package import ConcordModel
+import ConcordText
 
 /// The response to `GET /v1/undo`.
 package struct UndoPageDocument: Codable, Equatable, Sendable {

@@ -238,7 +238,7 @@ private struct GossipMember {
 
 extension GossipMember {
     init(_ member: ClusterMember) {
-        let (host, port) = member.hostAndPort
+        let (host, port) = (member.hostAndPort.host, member.hostAndPort.port)
         let tags: GoJSON = ["id": GoJSON(member.id.uuid), "role": "consul", "port": GoJSON("\(port)"), "raft_vsn": "3"]
         self.init(name: member.name, host: host, port: port, tags: tags)
     }

@@ -2,6 +2,7 @@ import ConcordAPI
 import ConcordBytes
 import ConcordModel
 package import ConcordState
+import ConcordText
 
 /// The instances, nodes and members of one state, as Consul's catalog has them.
 package struct Catalog {
@@ -26,7 +27,7 @@ package struct Catalog {
     }
 
     /// Any address is the node of a caller that may have registered nothing.
-    func mayHaveNode(_ name: [UInt8]) -> Bool { hasNode(name) || ProbeAllowList.addressBytes(name.text) != nil }
+    func mayHaveNode(_ name: [UInt8]) -> Bool { hasNode(name) || AddressLiteral.addressBytes(name.text) != nil }
 
     private func member(named name: [UInt8]) -> ClusterMember? {
         state.members.members.first { Array($0.name.utf8).folded == name.folded }
@@ -136,8 +137,5 @@ extension Array {
 }
 
 extension ClusterMember {
-    var hostAndPort: (host: String, port: UInt16) {
-        let colon = address.lastIndex(of: ":") ?? address.endIndex
-        return (address[..<colon].filter { $0 != "[" && $0 != "]" }, UInt16(address[colon...].dropFirst()) ?? 0)
-    }
+    var hostAndPort: HostAndPort { HostAndPort(address) ?? HostAndPort(host: address, port: 0) }
 }

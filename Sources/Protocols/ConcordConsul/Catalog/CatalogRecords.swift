@@ -2,6 +2,7 @@ import ConcordAPI
 import ConcordBytes
 import ConcordModel
 import ConcordState
+import ConcordText
 
 struct CatalogNode: Sendable {
     var id: [UInt8]
@@ -47,7 +48,7 @@ struct CatalogNode: Sendable {
         indexes = Indexes(created: stored.created, modified: stored.modified)
         maintenance = stored.maintenance
         guard let document = try stored.document.map({ try GoJSON(stored: $0, &budget) }) else { return }
-        self.hasAgent = hasAgent || ProbeAllowList.addressBytes(name.text) != nil
+        self.hasAgent = hasAgent || AddressLiteral.addressBytes(name.text) != nil
         id = document["ID"].string ?? []
         name = document["Node"].string ?? name
         address = document["Address"].string ?? address

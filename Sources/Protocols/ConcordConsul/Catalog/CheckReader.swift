@@ -1,6 +1,7 @@
 import ConcordAPI
 import ConcordBytes
 import ConcordModel
+import ConcordText
 
 /// A check in a registration.
 struct CheckReader {
@@ -130,7 +131,7 @@ struct CheckReader {
     private func probe(_ reader: RegistrationReader) throws(ConsulReply) -> Probe? {
         guard var probe = try givenProbe() else { return nil }
         // The caller means its own machine, which is loopback only to an agent.
-        let isUnspecified = ProbeAllowList.addressBytes(probe.host)?.allSatisfy { $0 == 0 } == true
+        let isUnspecified = AddressLiteral.addressBytes(probe.host)?.allSatisfy { $0 == 0 } == true
         let isLoopback =
             probe.host.lowercased() == "localhost"
             || ProbeAllowList.isLoopback(probe.host) && !ProbeAllowList.isLoopback(reader.node)

@@ -2,6 +2,7 @@ import ConcordAPI
 import ConcordBytes
 import ConcordModel
 import ConcordState
+import ConcordText
 
 /// Turns the bodies of registrations into operations.
 struct RegistrationReader: Sendable {
@@ -213,7 +214,7 @@ private struct ServiceReader {
                 ["Address": GoJSON(try given.bytes("Address")), "Port": GoJSON(try given.number("Port") as UInt16)]
             )
         }
-        if byAgent, let count = ProbeAllowList.addressBytes(address.text)?.count {
+        if byAgent, let count = AddressLiteral.addressBytes(address.text)?.count {
             for name in ["lan", "wan"].map({ $0 + (count == 4 ? "_ipv4" : "_ipv6") })
             where !tagged.contains(where: { $0.name == name }) {
                 tagged.append((name, ["Address": GoJSON(address), "Port": GoJSON(port)]))

@@ -4,6 +4,7 @@ import ConcordGateway
 import ConcordHTTP
 import ConcordModel
 import ConcordReplica
+import ConcordText
 
 /// A response of Consul's API. An error is plain text.
 struct ConsulReply: Error, Sendable {

@@ -3,6 +3,7 @@ import ConcordBytes
 import ConcordHTTP
 import ConcordModel
 import ConcordReplica
+import ConcordText
 
 /// Selects the response format for a request about tokens or roles.
 indirect enum AccessReply: Sendable {

@@ -3,6 +3,7 @@ import ConcordBytes
 import ConcordHTTP
 import ConcordModel
 import ConcordReplica
+import ConcordText
 
 // Handlers for /v1/services.
 

@@ -1,6 +1,7 @@
 import ConcordAPI
 import ConcordBytes
 package import ConcordModel
+import ConcordText
 
 /// A registered instance, with its members as slices of the stored JSON (an encoded `InstanceContent`).
 ///
@@ -20,21 +21,23 @@ struct StoredInstance {
     private var metadataObject: ArraySlice<UInt8> = []
     private(set) var zone: Escaped?
 
-    private static let quote = UInt8(ascii: "\"")
     private static let backslash = UInt8(ascii: "\\")
 
     /// Returns `nil` if the document has no address or no port.
     init?(_ view: ServiceInstanceView) {
         self.view = view
-        var rest = view.document[...]
-        while let name = Self.takeString(&rest) {
-            let value = Self.takeValue(&rest)
-            if name.elementsEqual("address".utf8) { address = value.dropFirst().dropLast() }
-            if name.elementsEqual("port".utf8) { port = value }
-            if name.elementsEqual("weight".utf8) { weight = value }
-            if name.elementsEqual("tags".utf8) { tagsArray = value }
-            if name.elementsEqual("metadata".utf8) { metadataObject = value }
-            if name.elementsEqual("zone".utf8) { zone = value.dropFirst().dropLast() }
+        let document = view.document
+        var scanner = JSONScanner(document)
+        while scanner.take("{") || scanner.take(","), let name = try? scanner.rawString(), scanner.take(":"),
+            let range = try? scanner.skipTrustedValue()
+        {
+            let value = document[range]
+            if document.matches("address", in: name) { address = value.dropFirst().dropLast() }
+            if document.matches("port", in: name) { port = value }
+            if document.matches("weight", in: name) { weight = value }
+            if document.matches("tags", in: name) { tagsArray = value }
+            if document.matches("metadata", in: name) { metadataObject = value }
+            if document.matches("zone", in: name) { zone = value.dropFirst().dropLast() }
         }
         if address.isEmpty || port.isEmpty { return nil }
     }
@@ -48,22 +51,19 @@ struct StoredInstance {
     /// Only Consul's API registers an instance without a port.
     var hasPort: Bool { !port.elementsEqual("0".utf8) }
 
-    var tags: [Escaped] { Array(sequence(state: tagsArray, next: Self.takeString)) }
+    var tags: [Escaped] { Array(strings(in: tagsArray)) }
 
     var metadata: [(key: [UInt8], value: Escaped)] {
-        var (pairs, rest) = ([(key: [UInt8], value: Escaped)](), metadataObject)
-        while let key = Self.takeString(&rest), let value = Self.takeString(&rest) {
-            pairs.append((Self.unescaped(key), value))
-        }
+        var pairs: [(key: [UInt8], value: Escaped)] = []
+        var rest = strings(in: metadataObject)
+        while let key = rest.next(), let value = rest.next() { pairs.append((unescaped(key), value)) }
         return pairs
     }
 
     func matches(_ filter: InstanceFilter) -> Bool {
         isSelected(by: filter)
-            && filter.zone.map { wanted in zone.map { Self.equals($0, wanted) } ?? false } ?? true
-            && filter.tag.map { wanted in
-                sequence(state: tagsArray, next: Self.takeString).contains { Self.equals($0, wanted) }
-            } ?? true
+            && filter.zone.map { wanted in zone.map { equals($0, wanted) } ?? false } ?? true
+            && filter.tag.map { wanted in strings(in: tagsArray).contains { equals($0, wanted) } } ?? true
     }
 
     private func isSelected(by filter: InstanceFilter) -> Bool {
@@ -72,8 +72,8 @@ struct StoredInstance {
     }
 
     /// Compares without allocating, because every filter of a watched service is tried on every instance.
-    private static func equals(_ text: Escaped, _ plain: [UInt8]) -> Bool {
-        text.contains(backslash) ? unescaped(text) == plain : text.elementsEqual(plain)
+    private func equals(_ text: Escaped, _ plain: [UInt8]) -> Bool {
+        text.contains(Self.backslash) ? unescaped(text) == plain : text.elementsEqual(plain)
     }
 
     /// Writes the instance as an `InstanceDocument`.
@@ -112,43 +112,20 @@ struct StoredInstance {
         writer.writeRaw(port)
     }
 
-    // MARK: Scanning
-
-    /// Consumes `rest` up to the end of its first string.
-    private static func takeString(_ rest: inout ArraySlice<UInt8>) -> Escaped? {
-        guard let opening = rest.firstIndex(of: quote) else { return nil }
-        var closing = opening + 1
-        while closing < rest.endIndex, rest[closing] != quote { closing += rest[closing] == backslash ? 2 : 1 }
-        guard closing < rest.endIndex else { return nil }
-        defer { rest = rest[(closing + 1)...] }
-        return rest[(opening + 1)..<closing]
-    }
-
-    /// Consumes the colon and the value that follow a member's name. The value is empty if it is truncated.
-    private static func takeValue(_ rest: inout ArraySlice<UInt8>) -> ArraySlice<UInt8> {
-        let value = rest.dropFirst()
-        var (position, depth, isInString) = (value.startIndex, 0, false)
-        while position < value.endIndex {
-            switch (value[position], isInString) {
-            case (quote, _): isInString.toggle()
-            case (backslash, true): position += 1
-            case (UInt8(ascii: ","), false) where depth == 0, (UInt8(ascii: "}"), false) where depth == 0:
-                rest = value[position...]
-                return value[..<position]
-            case (UInt8(ascii: "["), false), (UInt8(ascii: "{"), false): depth += 1
-            case (UInt8(ascii: "]"), false), (UInt8(ascii: "}"), false): depth -= 1
-            default: break
-            }
-            position += 1
+    /// The strings of an array, or the names and values of an object.
+    private func strings(in container: ArraySlice<UInt8>) -> UnfoldSequence<Escaped, JSONScanner> {
+        let start = container.isEmpty ? view.document.count : container.startIndex + 1
+        return sequence(state: JSONScanner(view.document, at: start)) { scanner in
+            _ = scanner.take(",") || scanner.take(":")
+            guard let range = try? scanner.rawString() else { return nil }
+            return scanner.bytes[range]
         }
-        rest = []
-        return []
     }
 
-    private static func unescaped(_ text: Escaped) -> [UInt8] {
-        guard text.contains(backslash) else { return Array(text) }
-        let array = Array("[\"".utf8) + Array(text) + Array("\"]".utf8)
-        return Array((JSONDocument.decodeReply([String].self, from: array)?.first ?? "").utf8)
+    /// - Parameter text: a slice of the document, which follows its quotation mark.
+    private func unescaped(_ text: Escaped) -> [UInt8] {
+        var scanner = JSONScanner(view.document, at: text.startIndex - 1)
+        return (try? scanner.string()) ?? []
     }
 }
 

@@ -2,6 +2,7 @@ import ConcordAPI
 import ConcordBytes
 import ConcordHTTP
 import ConcordModel
+import ConcordText
 
 /// The list in `If-Match` or `If-None-Match` (RFC 9110 §13.1).
 enum EntityTags: Equatable, Sendable {

@@ -1,5 +1,6 @@
 import ConcordAPI
 import ConcordBytes
+import ConcordText
 
 /// A name that is allowed in `Host`. As in a certificate, `*.example.com` stands for any one label.
 package struct HostName: Equatable, Sendable {
@@ -12,7 +13,7 @@ package struct HostName: Equatable, Sendable {
         guard let name = URLText(text)?.host else { return nil }
         bytes = HostName.withoutFinalDot(name).map(\.asciiLowercased)
         let plain = bytes.dropFirst(bytes.starts(with: "*.".utf8) ? 2 : 0)
-        guard plain.first == UInt8(ascii: "[") || !plain.isEmpty && plain.allSatisfy(HostName.isNameByte) else {
+        guard plain.first == UInt8(ascii: "[") || !plain.isEmpty && plain.allSatisfy(HostAndPort.isNameByte) else {
             return nil
         }
     }
@@ -22,7 +23,7 @@ package struct HostName: Equatable, Sendable {
         var (name, own) = (HostName.withoutFinalDot(name), bytes[...])
         if own.first == UInt8(ascii: "*") {
             guard let dot = name.firstIndex(of: UInt8(ascii: ".")), dot > name.startIndex,
-                name[..<dot].allSatisfy(HostName.isNameByte)
+                name[..<dot].allSatisfy(HostAndPort.isNameByte)
             else { return false }
             name = name[dot...]
             own = own.dropFirst()
@@ -32,11 +33,6 @@ package struct HostName: Equatable, Sendable {
 
     private static func withoutFinalDot(_ name: ArraySlice<UInt8>) -> ArraySlice<UInt8> {
         name.last == UInt8(ascii: ".") ? name.dropLast() : name
-    }
-
-    private static func isNameByte(_ byte: UInt8) -> Bool {
-        byte.isASCIIDigit || (UInt8(ascii: "a")...UInt8(ascii: "z")).contains(byte.asciiLowercased)
-            || "-._".utf8.contains(byte)
     }
 }
 
@@ -72,16 +68,10 @@ struct URLText {
 
     /// Parses the value of `Host`.
     init?(authority: ArraySlice<UInt8>) {
-        let end: Int
-        if authority.first == UInt8(ascii: "[") {
-            guard let bracket = authority.firstIndex(of: UInt8(ascii: "]")) else { return nil }
-            end = bracket + 1
-        } else {
-            end = authority.firstIndex(of: UInt8(ascii: ":")) ?? authority.endIndex
-        }
-        host = authority[..<end]
-        port = authority[end...].dropFirst()
-        guard !host.isEmpty, end == authority.endIndex || authority[end] == UInt8(ascii: ":"), port.count <= 5,
+        let parts = HostAndPort.split(authority)
+        host = parts.host
+        port = parts.port ?? []
+        guard !host.isEmpty, host.first != UInt8(ascii: "[") || host.last == UInt8(ascii: "]"), port.count <= 5,
             port.allSatisfy(\.isASCIIDigit)
         else { return nil }
     }

@@ -1,6 +1,7 @@
 import ConcordAPI
 import ConcordBytes
 import ConcordHTTP
+import ConcordText
 
 /// Protects the API from malicious web pages. Checking `Host` blocks DNS rebinding, and checking `Origin` blocks
 /// cross-site requests.

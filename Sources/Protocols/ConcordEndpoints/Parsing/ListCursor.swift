@@ -1,6 +1,7 @@
 import ConcordAPI
 import ConcordBytes
 import ConcordModel
+import ConcordText
 
 /// The listing options that affect the response format and the cursor.
 struct ListShape: Equatable, Sendable {

@@ -3,6 +3,7 @@ import ConcordBytes
 import ConcordHTTP
 import ConcordModel
 import ConcordReplica
+import ConcordText
 
 /// A request's parsed query string. Unknown and repeated parameters are rejected.
 struct QueryParameters {

@@ -2,6 +2,7 @@ import ConcordAPI
 import ConcordBytes
 import ConcordHTTP
 import ConcordModel
+import ConcordText
 
 // Parses the content, precondition and idempotency headers of writes.
 

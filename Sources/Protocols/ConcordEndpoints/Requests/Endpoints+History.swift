@@ -3,6 +3,7 @@ import ConcordBytes
 import ConcordHTTP
 import ConcordModel
 import ConcordReplica
+import ConcordText
 
 // The handler and the response of /v1/kv/{path}?history.
 

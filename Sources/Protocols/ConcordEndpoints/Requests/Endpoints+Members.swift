@@ -3,6 +3,7 @@ import ConcordBytes
 import ConcordHTTP
 import ConcordModel
 import ConcordReplica
+import ConcordText
 
 // Handlers for membership changes, and the document that describes a pending change.
 
@@ -81,31 +82,12 @@ extension Endpoints {
 /// Validates member names and addresses by the same rules as the server's command line.
 private enum MemberText {
     static func isName(_ text: String) -> Bool {
-        (1...64).contains(text.utf8.count)
-            && text.utf8.allSatisfy { byte in
-                byte == 0x2D || byte == 0x2E || byte == 0x5F || isDigit(byte) || (0x41...0x5A).contains(byte)
-                    || (0x61...0x7A).contains(byte)
-            }
+        (1...64).contains(text.utf8.count) && text.utf8.allSatisfy(HostAndPort.isNameByte)
     }
 
+    /// Addresses are compared as text, so a port has no leading zero.
     static func isAddress(_ text: String) -> Bool {
-        let bytes = [UInt8](text.utf8)
-        guard bytes.count <= 261, let colon = bytes.lastIndex(of: 0x3A) else { return false }
-        let (host, port) = (bytes[..<colon], bytes[(colon + 1)...])
-        guard (1...5).contains(port.count), port.allSatisfy(isDigit), port.first != 0x30,
-            port.reduce(0, { $0 * 10 + Int($1 - 0x30) }) <= 65_535
-        else { return false }
-        if host.first == 0x5B {
-            return host.count > 3 && host.last == 0x5D && host.dropFirst().dropLast().allSatisfy(isOfIPv6)
-        }
-        return !host.isEmpty
-            && host.allSatisfy { $0 == 0x2D || $0 == 0x2E || $0 == 0x5F || isDigit($0) || isLetter($0) }
-    }
-
-    private static func isDigit(_ byte: UInt8) -> Bool { (0x30...0x39).contains(byte) }
-    private static func isLetter(_ byte: UInt8) -> Bool { (0x41...0x5A).contains(byte) || (0x61...0x7A).contains(byte) }
-    private static func isOfIPv6(_ byte: UInt8) -> Bool {
-        isDigit(byte) || byte == 0x3A || byte == 0x2E || (0x41...0x46).contains(byte) || (0x61...0x66).contains(byte)
+        HostAndPort(text).map { $0.port > 0 && $0.description == text } ?? false
     }
 }
 

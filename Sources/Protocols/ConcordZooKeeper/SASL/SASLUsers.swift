@@ -30,11 +30,7 @@ package struct SASLUsers: Sendable {
 
     /// Returns the options `NAME="VALUE"` in one section of a JAAS file. A missing value is empty.
     static func options(in wanted: String, of file: [UInt8]) throws(Failure) -> [(name: [UInt8], value: [UInt8])] {
-        guard file.count <= SASLUsers.fileBytesMax else { throw Failure(reason: "is larger than 1 MiB") }
-        guard let text = UTF8Text.decoding(file: file) else {
-            throw Failure(reason: "is neither UTF-8 nor UTF-16; save it as UTF-8")
-        }
-        let words = try SASLUsers.words(of: text)
+        let words = try SASLUsers.words(of: file)
         var options: [(name: [UInt8], value: [UInt8])] = []
         var section: [UInt8] = []
         for index in words.indices.dropFirst() where !words[index].isText {

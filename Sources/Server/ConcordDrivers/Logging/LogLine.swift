@@ -1,4 +1,5 @@
 internal import ConcordHTTP
+internal import ConcordText
 
 /// The severity of a log line.
 package enum LogLevel: UInt8, Comparable, Sendable {
@@ -101,7 +102,7 @@ package enum LogLine {
     /// Appends an RFC 3339 time such as `2026-01-31T23:59:59.999Z`, in the proleptic Gregorian calendar.
     private static func appendTime(_ wallMilliseconds: UInt64, to line: inout [UInt8]) {
         let (days, inDay) = (Int(wallMilliseconds / 86_400_000), Int(wallMilliseconds % 86_400_000))
-        let date = CalendarDay(daysSince1970: days)
+        let date = CivilDay(daysSince1970: days)
         appendDigits(date.year, count: 4, to: &line)
         line.append(UInt8(ascii: "-"))
         appendDigits(date.month, count: 2, to: &line)

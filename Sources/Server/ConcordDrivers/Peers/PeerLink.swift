@@ -2,6 +2,7 @@ internal import ConcordBytes
 internal import ConcordLinux
 package import ConcordRaft
 package import ConcordReplica
+internal import ConcordText
 
 /// The outbound link to one peer address, which is redialled with exponential backoff.
 final class PeerLink {

@@ -1,6 +1,7 @@
 internal import ConcordLinux
 internal import ConcordRaft
 internal import ConcordReplica
+internal import ConcordText
 
 // While one run of a member answers, the replica learns nothing of another. See docs/internals/decisions/0062.
 

@@ -2,6 +2,7 @@ internal import ConcordBytes
 package import ConcordLinux
 package import ConcordRaft
 package import ConcordReplica
+internal import ConcordText
 
 /// Manages all peer connections. Each member dials every other member, sends on the connections it dialled, and
 /// receives on those it accepted. Each pair therefore has two connections, and simultaneous dials need no tie-break.

@@ -1,4 +1,5 @@
 package import ConcordLinux
+package import ConcordText
 internal import Synchronization
 
 /// Resolves host names on background threads. A lookup can take seconds, especially for a machine that is down, so each

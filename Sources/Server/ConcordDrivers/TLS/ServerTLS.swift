@@ -1,4 +1,5 @@
 package import ConcordLinux
+package import ConcordText
 internal import Synchronization
 
 /// A member's TLS contexts. A dedicated thread reloads them, because reading files can block.

@@ -1,4 +1,5 @@
 package import ConcordLinux
+package import ConcordText
 
 /// The TLS settings of a member's two ports.
 package struct TLSConfiguration: Sendable {

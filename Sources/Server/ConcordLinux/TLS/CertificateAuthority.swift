@@ -1,4 +1,5 @@
 internal import CConcordLinux
+internal import ConcordText
 
 /// A private authority, which issues each certificate together with a new key.
 package struct CertificateAuthority: Sendable {
@@ -42,7 +43,7 @@ package struct CertificateAuthority: Sendable {
     /// Returns the subject alternative name for a host name or an IP address, or `nil` if `host` is neither.
     package static func alternativeName(_ host: String) -> String? {
         let bare = host.hasPrefix("*.") ? String(host.dropFirst(2)) : host
-        guard !host.contains("%"), let target = HostAndPort("\(HostAndPort(host: bare, port: 1))") else { return nil }
+        guard let target = HostAndPort("\(HostAndPort(host: bare, port: 1))") else { return nil }
         let labels = bare.split(separator: ".", omittingEmptySubsequences: false)
         guard host.contains(":") || labels.allSatisfy({ $0.allSatisfy(\.isNumber) }) else {
             return labels.contains("") ? nil : "DNS:\(host)"

@@ -9,30 +9,16 @@ package struct PEMFile: Equatable, Sendable {
     }
 
     package init(reading path: String, bytesMax: Int = TLSLimits.identityFileBytesMax) throws(SystemError) {
-        let descriptor = try Descriptor.reading(path)
-        var bytes: [UInt8] = []
-        do {
-            while bytes.count <= bytesMax {
-                let part = try descriptor.read(count: 16 << 10)
-                if part.isEmpty { break }
-                bytes += part
-            }
-        } catch {
-            throw SystemError(code: error.code, operation: "read \(path)")
-        }
-        self.init(path: path, bytes: bytes)
-        guard bytes.count <= bytesMax else { throw failure("the file is larger than \(bytesMax >> 10) KiB") }
+        self.init(path: path, bytes: Array(try TextFile.read(path, bytesMax: bytesMax).utf8))
     }
 
     func failure(_ text: String) -> SystemError { SystemError(operation: "load \(path)", text: text) }
 
-    /// Returns the text for OpenSSL, which would silently skip a block after a byte-order mark or an indentation.
+    /// Returns the text for OpenSSL, which would silently skip a block after an indentation, or after the
+    /// byte-order mark of a file that was appended to another.
     /// - Parameter label: the kind of block that the file must contain.
     func text(containing label: String) throws(SystemError) -> [UInt8] {
         if bytes.isEmpty { throw failure("the file is empty") }
-        if bytes.starts(with: [0xFF, 0xFE]) || bytes.starts(with: [0xFE, 0xFF]) || bytes.prefix(2).contains(0) {
-            throw failure("the file is in UTF-16; save it as UTF-8")
-        }
         let lines = bytes.split { $0 == 0x0A || $0 == 0x0D }
             .map { String(decoding: $0.drop { $0 <= 0x20 || $0 >= 0x80 }, as: UTF8.self) }.filter { !$0.isEmpty }
         if lines.contains(where: { $0.hasPrefix("-----BEGIN ENCRYPTED") || $0.hasPrefix("Proc-Type: 4,ENCRYPTED") }) {

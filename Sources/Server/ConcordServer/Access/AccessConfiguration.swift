@@ -36,27 +36,19 @@ extension ServerFlags {
             access.adminSocket = "\(arguments[data])/\(AccessConfiguration.socketName)"
         }
         guard let path = arguments[joinTokenFile] else { return access }
-        var problem = "--join-token-file '\(path)' \(TokenText.fileRule)"
         do throws(SystemError) {
             access.joinToken = try TokenText.token(atPath: path)
         } catch {
-            problem = "--join-token-file cannot be read: \(error)"
+            let problem = "--join-token-file cannot be used: \(error)"
+            guard belongsToCluster(arguments[data]) else { throw usageError(problem) }
+            access.unneededJoinTokenProblem = problem
         }
-        guard access.joinToken == nil else { return access }
-        guard belongsToCluster(arguments[data]) else { throw usageError(problem) }
-        access.unneededJoinTokenProblem = problem
         return access
     }
 
     /// A cluster tells a joiner its id only after it has added it.
     static func belongsToCluster(_ directory: String) -> Bool {
         (try? MemberStore.open(ReadOnlyDisk(path: directory)))?.record.clusterID != nil
-    }
-}
-
-extension TokenText {
-    static func token(atPath path: String) throws(SystemError) -> String? {
-        token(inFile: try Descriptor.reading(path).read(count: fileBytesMax + 1))
     }
 }
 

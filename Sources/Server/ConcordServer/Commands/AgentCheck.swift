@@ -15,9 +15,7 @@ enum AgentCheck {
                 _ = try TLSContextSource(.client, files: configuration.tls)
             }
             for case let path? in [configuration.tokenFile, configuration.anonymousTokenFile] {
-                let bytes = try Descriptor.reading(path).read(count: TokenText.fileBytesMax + 1)
-                guard TokenText.token(inFile: bytes) == nil else { continue }
-                throw SystemError(operation: "read a token", text: "'\(path)' \(TokenText.fileRule)")
+                _ = try TokenText.token(atPath: path)
             }
             if let folder = configuration.servicesDirectory {
                 (filed, complaints) = ServiceFolder.examine(try ServiceFolder.read(folder), for: configuration)

@@ -3,6 +3,7 @@ internal import ConcordBytes
 internal import ConcordCommandLine
 package import ConcordDrivers
 internal import ConcordLinux
+internal import ConcordText
 
 /// `concordd dev`: runs a local cluster with one process per member.
 package enum DevCluster {

@@ -3,6 +3,7 @@ internal import ConcordCommandLine
 internal import ConcordLinux
 internal import ConcordModel
 internal import ConcordState
+internal import ConcordText
 
 /// What a restored state says about the security and the members of its cluster.
 struct RestoredSecurity {
@@ -51,31 +52,32 @@ struct RestoredSecurity {
 struct RestoredStart: Sendable {
     private let name: String
     private let data: String
-    private let peer: HostPort
-    private let shown: HostPort
+    private let peer: HostAndPort
+    private let shown: HostAndPort
 
     /// If only `--advertise-peer` was given, the member listens on that address, or on all interfaces if it is a host
     /// name.
-    init(listen: HostPort, advertised: HostPort?, name: String, data: String) {
+    init(listen: HostAndPort, advertised: HostAndPort?, name: String, data: String) {
         self.name = name
         self.data = data
         shown = advertised ?? listen
-        if let advertised, RestoredStart.literal(listen)?.isLoopback != false {
+        if let advertised, SocketAddress.literal(listen)?.isLoopback != false {
             peer =
-                RestoredStart.literal(advertised) == nil ? HostPort(host: "0.0.0.0", port: advertised.port) : advertised
+                SocketAddress.literal(advertised) == nil
+                ? HostAndPort(host: "0.0.0.0", port: advertised.port) : advertised
         } else {
             peer = listen
         }
     }
 
     func lines(cluster: String, _ security: RestoredSecurity) -> [String] {
-        let isExposed = RestoredStart.literal(peer)?.isLoopback != true
+        let isExposed = SocketAddress.literal(peer)?.isLoopback != true
         let usesTLS = security.hadTLS || security.hasTokens && isExposed
         let clientPort: UInt16 = peer.port == 7400 ? 7401 : 7400
-        let url = "\(usesTLS ? "https" : "http")://\(HostPort(host: shown.host, port: clientPort))"
+        let url = "\(usesTLS ? "https" : "http")://\(HostAndPort(host: shown.host, port: clientPort))"
         var own = [
             "--name \(quoted(name))", "--data \(quoted(data))",
-            "--listen \(quoted("\(HostPort(host: peer.host, port: clientPort))"))",
+            "--listen \(quoted("\(HostAndPort(host: peer.host, port: clientPort))"))",
             "--peer-listen \(quoted("\(peer)"))",
         ]
         if shown != peer { own.append("--advertise-peer \(quoted("\(shown)"))") }
@@ -101,10 +103,6 @@ struct RestoredStart: Sendable {
         guard !security.resumed.isEmpty else { return lines }
         return lines + ["These work for the time that they had left then, even if they have expired since:"]
             + security.resumed
-    }
-
-    private static func literal(_ address: HostPort) -> SocketAddress? {
-        SocketAddress.literal(HostAndPort(host: address.host, port: address.port))
     }
 
     private func quoted(_ word: String) -> String { ShellWord.quoted(word) }

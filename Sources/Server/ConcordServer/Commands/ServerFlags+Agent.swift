@@ -4,6 +4,7 @@ internal import ConcordCommandLine
 internal import ConcordDNS
 internal import ConcordLinux
 internal import ConcordModel
+internal import ConcordText
 
 // The command line of `concordd agent`.
 
@@ -18,7 +19,9 @@ extension ServerFlags {
         placeholder: "HOST:PORT", expectation: "an IP address and a port, such as 127.0.0.1:8500, or off"
     ) { text in
         guard text.lowercased() != "off" else { return .some(nil) }
-        return HostAndPort(text).flatMap { SocketAddress.literal($0) == nil ? nil : .some($0) }
+        return HostAndPort(text, defaultPort: nil, allowsZone: true).flatMap {
+            SocketAddress.literal($0) == nil ? nil : .some($0)
+        }
     }
 
     private static let agentMembers = OptionalFlag(

@@ -1,6 +1,7 @@
 package import ConcordCommandLine
 internal import ConcordDrivers
 internal import ConcordLinux
+internal import ConcordText
 
 // The configuration file, and the check of a configuration without a start.
 
@@ -30,7 +31,7 @@ extension ServerFlags {
         func usageError(_ sentence: String) -> UsageError {
             UsageError(command: isAgent ? "concordd agent" : "concordd serve", .rule(sentence))
         }
-        let file = try readFile(path, usageError)
+        let file = try settings(inFile: path, isForSystemd: false, usageError)
         let variables = file.variables
         for assignment in file.assignments where variables[assignment.name] == assignment.value {
             if let problem = problem(with: assignment, isAgent: isAgent) {
@@ -42,33 +43,23 @@ extension ServerFlags {
         return environment.merging(variables) { $1 }
     }
 
-    private static func readFile(_ path: String, _ usageError: (String) -> UsageError) throws(UsageError)
-        -> EnvironmentFile
+    static func settings(inFile path: String, isForSystemd: Bool, _ usageError: (String) -> UsageError)
+        throws(UsageError) -> EnvironmentFile
     {
-        let bytes = try contents(ofSettings: path, named: "--config", usageError)
+        let bytes: [UInt8]
+        do throws(SystemError) {
+            bytes =
+                isForSystemd
+                ? try TextFile.undecoded(path, bytesMax: EnvironmentFile.bytesMax)
+                : Array(try TextFile.read(path, bytesMax: EnvironmentFile.bytesMax).utf8)
+        } catch {
+            throw usageError("\(isForSystemd ? path : "--config") cannot be read: \(error)")
+        }
         do throws(EnvironmentFile.Failure) {
-            return try EnvironmentFile(bytes)
+            return try EnvironmentFile(bytes, isForSystemd: isForSystemd)
         } catch {
             throw usageError("\(path), line \(error.line): \(error.reason)")
         }
-    }
-
-    static func contents(ofSettings path: String, named name: String, _ usageError: (String) -> UsageError)
-        throws(UsageError) -> [UInt8]
-    {
-        var bytes: [UInt8] = []
-        do throws(SystemError) {
-            let file = try Descriptor.reading(path)
-            while bytes.count <= EnvironmentFile.bytesMax {
-                let part = try file.read(count: 1 << 16)
-                if part.isEmpty { break }
-                bytes += part
-            }
-        } catch {
-            throw usageError("\(name) cannot be read: \(error)")
-        }
-        guard bytes.count <= EnvironmentFile.bytesMax else { throw usageError("\(path) is larger than 1 MiB") }
-        return bytes
     }
 
     private static func problem(with assignment: EnvironmentFile.Assignment, isAgent: Bool) -> String? {

@@ -1,6 +1,7 @@
 internal import ConcordBackup
 internal import ConcordCommandLine
 internal import ConcordLinux
+internal import ConcordText
 
 // The offline commands of `concordd`: `restore` and `verify`.
 
@@ -77,7 +78,7 @@ extension ServerFlags {
                     "--peer-listen \(listen) is not an address that other members can dial: add --advertise-peer "
                         + "HOST:PORT"))
         }
-        guard SocketAddress.literal(HostAndPort(host: listen.host, port: listen.port)) != nil else {
+        guard SocketAddress.literal(listen) != nil else {
             throw UsageError(
                 command: "concordd restore",
                 .rule(

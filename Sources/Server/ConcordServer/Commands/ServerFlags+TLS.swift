@@ -70,7 +70,7 @@ extension ServerFlags {
             throw usageError("--advertise-client \(url) must begin with https, because the client port requires TLS")
         }
         for url in arguments[join] ?? [] where url.scheme == "https" {
-            tls.joinTargets.insert(HostAndPort(host: url.address.host, port: url.address.port))
+            tls.joinTargets.insert(url.address)
         }
         return tls
     }

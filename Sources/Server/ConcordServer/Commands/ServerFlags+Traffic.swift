@@ -3,6 +3,7 @@ internal import ConcordEndpoints
 internal import ConcordDNS
 internal import ConcordDrivers
 internal import ConcordLinux
+internal import ConcordText
 
 // The flags for DNS, the slow-request log, I/O threads and the limit of connections per address.
 
@@ -61,9 +62,9 @@ extension ServerFlags {
     /// Checks the address of a port that serves clients beside the client port.
     /// - Parameter exposing: what other machines could do there.
     static func address(
-        _ listen: HostPort, of flag: String, usualPort: Int, exposing: String, _ configuration: ServerConfiguration
-    ) throws(UsageError) -> ServerConfiguration.Address {
-        guard let address = SocketAddress.literal(HostAndPort(host: listen.host, port: listen.port)) else {
+        _ listen: HostAndPort, of flag: String, usualPort: Int, exposing: String, _ configuration: ServerConfiguration
+    ) throws(UsageError) -> HostAndPort {
+        guard let address = SocketAddress.literal(listen) else {
             throw usageError("\(flag) '\(listen)' is not an IP address: use one such as 127.0.0.1:\(usualPort)")
         }
         // An exposed client port has its own check, which settles what anonymous callers may do on any port.
@@ -73,6 +74,6 @@ extension ServerFlags {
                 "\(flag) \(listen) lets other machines \(exposing): add --allow-unauthenticated if that is "
                     + "intended, or listen on 127.0.0.1")
         }
-        return .init(host: listen.host, port: listen.port)
+        return listen
     }
 }

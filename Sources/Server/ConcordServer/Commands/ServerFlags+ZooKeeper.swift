@@ -1,6 +1,7 @@
 internal import ConcordCommandLine
 internal import ConcordKerberos
 internal import ConcordLinux
+internal import ConcordText
 internal import ConcordZooKeeper
 
 // The flags of the ZooKeeper port.
@@ -55,7 +56,7 @@ extension ServerFlags {
             guard arguments[keytab] == nil else { throw usageError("--zookeeper-keytab needs --zookeeper-listen") }
             return
         }
-        func address(_ listen: HostPort, of flag: String) throws(UsageError) -> ServerConfiguration.Address {
+        func address(_ listen: HostAndPort, of flag: String) throws(UsageError) -> HostAndPort {
             try self.address(listen, of: flag, usualPort: 2181, exposing: "read and write everything", configuration)
         }
         let (shortest, longest) = (arguments[sessionMin].wholeMilliseconds, arguments[sessionMax].wholeMilliseconds)
@@ -96,7 +97,7 @@ extension ServerFlags {
     private static func saslUsers(inFile path: String) throws(UsageError) -> SASLUsers {
         let bytes: [UInt8]
         do throws(SystemError) {
-            bytes = try Descriptor.reading(path).read(count: SASLUsers.fileBytesMax + 1)
+            bytes = Array(try TextFile.read(path, bytesMax: SASLUsers.fileBytesMax).utf8)
         } catch {
             throw usageError("--zookeeper-sasl-file cannot be read: \(error)")
         }

@@ -5,6 +5,7 @@ internal import ConcordEndpoints
 internal import ConcordLinux
 internal import ConcordRaft
 internal import ConcordReplica
+internal import ConcordText
 
 /// The command line of `concordd`.
 package enum ServerFlags {
@@ -145,7 +146,7 @@ package enum ServerFlags {
             .init("dev", "a cluster of three members on this machine"),
             .init("serve", "one member"),
         ],
-        subcommands: [serve, agent, dev, restore, verify])
+        subcommands: [serve, agent, dev, restore, verify, EnvironmentCheck.declaration])
 
     /// `concordd` and `concordd --data X` mean `concordd serve …`.
     package static func addingDefaultCommand(_ arguments: [String]) -> [String] {
@@ -161,11 +162,7 @@ package enum ServerFlags {
     ) { isName($0) ? $0 : nil }
 
     private static func isName(_ text: some StringProtocol) -> Bool {
-        (1...64).contains(text.utf8.count)
-            && text.utf8.allSatisfy { byte in
-                byte == 0x2D || byte == 0x2E || byte == 0x5F || (0x30...0x39).contains(byte)
-                    || (0x41...0x5A).contains(byte) || (0x61...0x7A).contains(byte)
-            }
+        (1...64).contains(text.utf8.count) && text.utf8.allSatisfy(HostAndPort.isNameByte)
     }
 
     static let clusterIdentifier = ValueParser<ClusterID>(
@@ -182,7 +179,7 @@ package enum ServerFlags {
         guard let parts = listElements(text) else { return nil }
         for part in parts {
             let sides = part.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false).map(trimmed)
-            guard sides.count == 2, isName(sides[0]), let address = HostPort(sides[1]), address.port > 0,
+            guard sides.count == 2, isName(sides[0]), let address = HostAndPort(sides[1]), address.port > 0,
                 !members.contains(where: { $0.name == sides[0] || $0.peerAddress == "\(address)" })
             else { return nil }
             members.append(ListedMember(name: String(sides[0]), peerAddress: "\(address)"))
@@ -237,10 +234,8 @@ package enum ServerFlags {
         }
         let (client, peer) = (arguments[listen], arguments[peerListen])
         var configuration = ServerConfiguration(
-            name: name, dataDirectory: arguments[data], listen: .init(host: client.host, port: client.port),
-            peerListen: .init(host: peer.host, port: peer.port), cluster: listed,
-            join: arguments[join]?.map { .init(host: $0.address.host, port: $0.address.port) },
-            clusterID: arguments[clusterID],
+            name: name, dataDirectory: arguments[data], listen: client, peerListen: peer, cluster: listed,
+            join: arguments[join]?.map(\.address), clusterID: arguments[clusterID],
             advertisedClientURL: arguments[advertiseClient].map { "\($0)" },
             advertisedPeerAddress: arguments[advertisePeer].map { "\($0)" },
             secret: try secret(from: arguments, environment: environment),
@@ -326,6 +321,7 @@ extension ServerFlags {
         case "dev": return DevCluster.run(try devOptions(from: arguments))
         case "restore": return RestoreCommand.run(try restoreOptions(from: arguments))
         case "verify": return VerifyCommand.run(verifyOptions(from: arguments))
+        case "check-environment": return EnvironmentCheck.run(arguments)
         default:
             var configuration = try configuration(from: arguments, environment: environment)
             guard !arguments[checkOnly] else { return check(configuration) }

@@ -1,4 +1,5 @@
 internal import ConcordCommandLine
+internal import ConcordText
 
 /// An environment variable that looks like a setting but is none, such as `CONCORD_TLS_DIRECTORY`.
 struct UnknownVariable: Equatable, Sendable {

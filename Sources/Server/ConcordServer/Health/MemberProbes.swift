@@ -2,6 +2,7 @@ internal import ConcordAPI
 internal import ConcordLinux
 internal import ConcordModel
 internal import ConcordProbe
+internal import ConcordText
 
 /// The event loop's side of the prober. The thread starts with the first probe, so a member without checks has none.
 final class MemberProbes {

@@ -1,6 +1,7 @@
 package import ConcordClient
 import ConcordLinux
 import ConcordLoad
+import ConcordText
 import Foundation
 import Synchronization
 

@@ -2,6 +2,7 @@ import ConcordClient
 import ConcordCommandLine
 import ConcordLinux
 import ConcordLoad
+import ConcordText
 
 extension BenchDeclaration {
     /// The TTL is capped so that no connection reaches the server's 60 s idle timeout.

@@ -1,6 +1,7 @@
 import ConcordClient
 import ConcordLinux
 import ConcordLoad
+import ConcordText
 import Foundation
 
 /// Creates and renews leases with raw requests, because the client library would renew them on its own schedule.

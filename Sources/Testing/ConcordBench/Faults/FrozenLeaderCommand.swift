@@ -3,6 +3,7 @@ import ConcordCommandLine
 import ConcordHTTP
 import ConcordLinux
 import ConcordLoad
+import ConcordText
 
 extension Bench {
     private struct Output: Encodable {

@@ -1,5 +1,6 @@
 import ConcordLinux
 import ConcordLoad
+import ConcordText
 import Foundation
 
 /// Runs one scenario of `limits`, and reads the members' metrics after each of its phases.

@@ -2,6 +2,7 @@ import ConcordClient
 import ConcordCommandLine
 import ConcordLinux
 import ConcordLoad
+import ConcordText
 import Foundation
 
 /// The results of one run.

@@ -25,10 +25,9 @@ struct LoadCredentials: Sendable {
     }
 
     mutating func useToken(in file: String) throws(SystemError) {
-        // The library validates the file before any load starts, so whatever is not visible ASCII is padding.
+        // The library validates the file before any load starts.
         options.tokenFile = file
-        let bytes = try Descriptor.reading(file).read(count: 4096)
-        token = String(decoding: bytes.filter { $0 > 0x20 && $0 < 0x7F }, as: UTF8.self)
+        token = try TextFile.read(file, bytesMax: 4096).filter { !$0.isWhitespace }
     }
 }
 

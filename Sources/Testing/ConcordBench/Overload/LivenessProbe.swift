@@ -1,5 +1,6 @@
 import ConcordLinux
 import ConcordLoad
+import ConcordText
 import Synchronization
 
 /// Renews leases and checks a member's health on a thread of its own.

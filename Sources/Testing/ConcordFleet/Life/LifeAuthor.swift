@@ -93,14 +93,14 @@ struct LifeAuthor {
 
     mutating func file(_ path: String, with services: [DrawnService]) -> DrawnFile {
         let text = text(path, services.map { members(of: $0) }, isConsul: services[0].isConsul)
-        return DrawnFile(services: services, saved: SavedFile(path: path, bytes: Array(text.utf8)))
+        return DrawnFile(services: services, saved: SavedFile(path: path, text: text))
     }
 
     mutating func file(_ path: String, checking serviceID: String?) -> DrawnFile {
         let kinds = DrawnCheck.Kind.allCases.filter { $0 != .ttl || serviceID != nil }
         let check = check(kinds, isConsul: true, id: String(path.prefix(1)))
         let text = text(path, check: members(of: check, serviceID))
-        return DrawnFile(check: check, serviceID: serviceID, saved: SavedFile(path: path, bytes: Array(text.utf8)))
+        return DrawnFile(check: check, serviceID: serviceID, saved: SavedFile(path: path, text: text))
     }
 
     /// Returns a version that must be refused. Its services have other ports, so that any use of it shows.
@@ -110,14 +110,13 @@ struct LifeAuthor {
         if let check = good.check { parts = [members(of: check, good.serviceID)] }
         let last = parts.count - 1
         var bad = DrawnFile(saved: SavedFile(path: path, unreadable: "permission denied"), isBad: true)
-        var damage: ([UInt8]) -> [UInt8] = { $0 }
+        var damage: (String) -> String? = { $0 }
         switch writer.random.below(12) {
         case 0: return bad
-        case 1: damage = { _ in Array(" \n".utf8) }
-        case 2: damage = { $0.flatMap { [$0, 0] } }
-        case 3: damage = { $0 + [UInt8](repeating: 0x20, count: (1 << 20) + 1 - $0.count) }
-        case 4: damage = { $0 + "\n# ".utf8 + [0xE9] }
-        case 5: damage = { Array($0.prefix($0.lastIndex(of: UInt8(ascii: "}")) ?? 0)) + "\n\"".utf8 }
+        case 1: damage = { _ in " \n" }
+        // The agent cannot read a file that is too large or no text.
+        case 2...4: damage = { _ in nil }
+        case 5: damage = { $0.prefix(upTo: $0.lastIndex(of: "}") ?? $0.startIndex) + "\n\"" }
         case 6: parts[last]["connect"] = .object(["sidecar_service": .object([:])])
         case 7 where good.check == nil && (isConsul || path.hasSuffix(".json")): parts.append(parts[0])
         case 8 where good.check == nil:
@@ -131,7 +130,7 @@ struct LifeAuthor {
         let text = good.check == nil ? text(path, parts, isConsul: isConsul) : text(path, check: parts[0])
         let lines = text.utf8.split(separator: 0x0A, omittingEmptySubsequences: false)
         bad.badLine = lines.firstIndex { $0.contains("typo".utf8) }.map { $0 + 1 }
-        bad.saved = SavedFile(path: path, bytes: damage(Array(text.utf8)))
+        if let damaged = damage(text) { bad.saved = SavedFile(path: path, text: damaged) }
         return bad
     }
 

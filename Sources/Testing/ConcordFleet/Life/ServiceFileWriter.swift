@@ -9,7 +9,7 @@ struct ServiceFileWriter {
         var text = value.description.replacing(",\"", with: ",\n \"")
         if asHCL, case .object(let members) = value { text = body(members) }
         if random.chance(percent: 15) { text = text.replacing("\n", with: "\r\n") }
-        return draw(["", "", "\n", "\u{FEFF}"]) + text
+        return draw(["", "", "\n", "\r\n"]) + text
     }
 
     private mutating func draw<Element>(_ elements: [Element]) -> Element {

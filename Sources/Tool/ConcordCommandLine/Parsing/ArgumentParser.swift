@@ -1,3 +1,5 @@
+import ConcordText
+
 /// Parses one command line, word by word.
 struct ArgumentParser {
     private let environment: [String: String]

@@ -6,11 +6,6 @@ package enum DecimalText {
         return Int(text)
     }
 
-    package static func port(_ text: some StringProtocol) -> UInt16? {
-        guard !text.isEmpty, text.utf8.count <= 5, text.utf8.allSatisfy(isDigit) else { return nil }
-        return UInt16(text)
-    }
-
     /// Parses a byte count such as `512`, `512B`, `64KiB`, `1MiB` or `4GiB`.
     package static func size(_ text: String) -> Int? {
         guard let (number, unit) = split(text) else { return nil }
@@ -56,10 +51,6 @@ package enum DecimalText {
         let digits = text.prefix { $0.isASCII && $0.isNumber }
         guard let number = Int(digits) else { return nil }
         return (number, text[digits.endIndex...])
-    }
-
-    private static func isDigit(_ byte: UInt8) -> Bool {
-        byte >= UInt8(ascii: "0") && byte <= UInt8(ascii: "9")
     }
 }
 

@@ -1,3 +1,5 @@
+package import ConcordText
+
 /// Turns the text of a flag, an environment variable or a positional argument into a value.
 package struct ValueParser<Value: Sendable>: Sendable {
     /// The value's name in help texts, such as `DURATION`.
@@ -126,7 +128,7 @@ extension ValueParser where Value == UInt16 {
     package static func port(allowsZero: Bool = false) -> ValueParser<UInt16> {
         let lowest: UInt16 = allowsZero ? 0 : 1
         return ValueParser(placeholder: "PORT", expectation: "a port from \(lowest) to 65535") { text in
-            guard let port = DecimalText.port(text), port >= lowest else { return nil }
+            guard let port = HostAndPort.port(ArraySlice(text.utf8)), port >= lowest else { return nil }
             return port
         }
     }
@@ -148,13 +150,13 @@ extension ValueParser where Value == Duration {
     }
 }
 
-extension ValueParser where Value == HostPort {
+extension ValueParser where Value == HostAndPort {
     /// `HOST:PORT`, with an IPv6 address in brackets.
-    package static func hostPort(allowsPortZero: Bool = false) -> ValueParser<HostPort> {
+    package static func hostPort(allowsPortZero: Bool = false) -> ValueParser<HostAndPort> {
         ValueParser(
             placeholder: "HOST:PORT", expectation: "a host and a port, such as 127.0.0.1:7400 or [::1]:7400"
         ) { text in
-            guard let value = HostPort(text), value.port > 0 || allowsPortZero else { return nil }
+            guard let value = HostAndPort(text), value.port > 0 || allowsPortZero else { return nil }
             return value
         }
     }

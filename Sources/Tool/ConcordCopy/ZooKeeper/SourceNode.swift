@@ -1,6 +1,7 @@
 internal import ConcordAPI
 internal import ConcordBytes
 package import ConcordModel
+internal import ConcordText
 package import ConcordZooKeeper
 
 /// Why a node is not copied.

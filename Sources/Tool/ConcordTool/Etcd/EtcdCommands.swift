@@ -123,15 +123,10 @@ extension Tool {
 
     /// Returns the lines of a small file that are not empty.
     func credentialLines(inFile file: String) throws(ConcordError) -> [[UInt8]] {
-        var bytes: [UInt8] = []
         do {
-            try console.read(file) { chunk in
-                bytes += chunk
-                if bytes.count > 64 << 10 { throw FileReadError(message: "it is too large") }
-            }
+            return try console.readText(file, bytesMax: 64 << 10).split { $0 == 0x0A || $0 == 0x0D }.map { Array($0) }
         } catch {
-            throw ConcordError(.invalidArgument, detail: "\(file) cannot be read: \(Tool.reason(error))")
+            throw ConcordError(.invalidArgument, detail: error.message)
         }
-        return (UTF8Text.decoding(file: bytes) ?? bytes).split { $0 == 0x0A || $0 == 0x0D }.map { Array($0) }
     }
 }

@@ -4,6 +4,7 @@
     import ConcordEtcd
     import ConcordHTTP2
     import ConcordLinux
+    import ConcordText
 
     /// A gRPC connection to one member. Its calls block.
     final class GRPCSocket {

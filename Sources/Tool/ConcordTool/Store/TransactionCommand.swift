@@ -1,6 +1,7 @@
 import ConcordAPI
 import ConcordClient
 import ConcordCommandLine
+import ConcordText
 
 extension ToolDeclaration {
     static let transactionText = Argument(
@@ -27,10 +28,17 @@ extension Tool {
         guard argument == "-" || argument.hasPrefix("@") || argument.contains("{") else {
             return failUsage("JSON must be a transaction, '-' or '@FILE'; put '@' before the name of a file")
         }
-        let file: [UInt8]
-        do throws(FileReadError) { file = try readValue(argument).bytes } catch { return fail(error.message) }
-        guard let input = UTF8Text.decoding(file: file) else {
-            return fail("the input is neither UTF-8 nor UTF-16; save it as UTF-8")
+        let input: [UInt8]
+        do throws(FileReadError) {
+            let file = argument == "-" ? argument : argument.hasPrefix("@") ? String(argument.dropFirst()) : nil
+            input =
+                if let file {
+                    try console.readText(file, bytesMax: ToolLimits.fileBytesMax)
+                } else {
+                    ArgumentBytes.bytes(of: argument.withoutPadding)
+                }
+        } catch {
+            return fail(error.message)
         }
         let (result, json) = try await client.transaction(json: input)
         if isJSON {

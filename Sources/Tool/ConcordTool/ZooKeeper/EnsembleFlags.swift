@@ -55,7 +55,7 @@ struct EnsembleFlags {
                 keyFile: parsed[flags.keyFile])
             let digests = try digestCredentials()
             return EnsembleSession(
-                servers: parsed[ToolDeclaration.ensemble].map { HostAndPort(host: $0.host, port: $0.port) },
+                servers: parsed[ToolDeclaration.ensemble],
                 tls: parsed[flags.usesTLS] || files != TLSOptions() ? try context(files) : nil,
                 credentials: { digests }, login: try saslLogin(flags),
                 timeoutMilliseconds: UInt64(options.timeout.wholeMilliseconds))
@@ -68,7 +68,7 @@ struct EnsembleFlags {
             let token = currentToken
             let digests = token == nil ? try digestCredentials() : []
             return EnsembleSession(
-                servers: (parsed[ToolDeclaration.via] ?? []).map { HostAndPort(host: $0.host, port: $0.port) },
+                servers: parsed[ToolDeclaration.via] ?? [],
                 tls: usesTLS ? try context(options.tls) : nil,
                 credentials: { (currentToken ?? token).map { [Array("concord:\($0)".utf8)] } ?? digests },
                 login: hasCredentials ? nil : try saslLogin(flags),

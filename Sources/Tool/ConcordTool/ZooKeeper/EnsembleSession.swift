@@ -4,6 +4,7 @@
     import ConcordCopy
     import ConcordKerberos
     import ConcordLinux
+    import ConcordText
     import ConcordZooKeeper
     import Foundation
     import Synchronization

@@ -2,6 +2,7 @@
     import ConcordAPI
     import ConcordCopy
     import ConcordModel
+    import ConcordText
 
     /// The limits of `concord import-zookeeper`, and those of the cluster that it writes to.
     struct ImportLimits {

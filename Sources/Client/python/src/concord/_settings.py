@@ -59,7 +59,7 @@ class AccessToken:
             file, token = _variable("TOKEN_FILE"), _variable("TOKEN")
         self._file: str | None = None
         self._read_at = now()
-        self._text = None if token is None or file else self._parse(token.encode(), "the access token")
+        self._text = None if token is None or file else self._parse(token, "the access token")
         if file is not None:
             if _TOKEN.search(os.fspath(file)):
                 raise ValueError("a token was given in place of the path of a token file")
@@ -76,15 +76,16 @@ class AccessToken:
         return self._text
 
     def _read(self, path: str) -> str:
-        with open(path, "rb") as file:
+        with open(path, encoding="utf-8-sig", errors="replace") as file:
             return self._parse(file.read(limits.TOKEN_FILE_BYTES_MAX + 1), f"the token file {path!r}")
 
     @staticmethod
-    def _parse(data: bytes, source: str) -> str:
-        # A token is ASCII, so dropping byte-order marks and zero bytes also decodes UTF-16.
-        text = data.lstrip(b"\xef\xbb\xbf\xfe\xff").replace(b"\0", b"").strip().decode("latin-1")
+    def _parse(data: str, source: str) -> str:
+        text = data.strip()
         if len(data) > limits.TOKEN_FILE_BYTES_MAX or not _TOKEN.fullmatch(text):
-            raise ValueError(f"{source} must hold one token and nothing else: concord_, an id, _ and 64 hex digits")
+            raise ValueError(
+                f"{source} must hold one token and nothing else, in UTF-8: concord_, an id, _ and 64 hex digits"
+            )
         return text
 
 

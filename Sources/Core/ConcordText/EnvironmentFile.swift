@@ -1,7 +1,7 @@
 /// A file of `NAME=VALUE` lines, as written for systemd, a shell or a container engine, and as editors save it.
 package struct EnvironmentFile: Equatable, Sendable {
     package struct Assignment: Equatable, Sendable {
-        /// The name in upper case.
+        /// The name in upper case, or as it is written if the file is for systemd.
         package let name: String
         package let value: String
         /// The number of the line on which the assignment begins, from 1.
@@ -24,46 +24,50 @@ package struct EnvironmentFile: Equatable, Sendable {
         Dictionary(assignments.map { ($0.name, $0.value) }, uniquingKeysWith: { $1 }).filter { !$0.value.isEmpty }
     }
 
-    /// Reads UTF-8 or UTF-16 with any line ends. Variables in values are not expanded.
-    package init(_ bytes: [UInt8]) throws(Failure) {
-        let lines = Self.text(of: bytes).split(omittingEmptySubsequences: false) { ["\n", "\r", "\r\n"].contains($0) }
+    /// Reads UTF-8 with any line ends. Variables in values are not expanded.
+    /// - Parameter isForSystemd: refuses a line that `EnvironmentFile=` would skip or read differently (systemd.exec(5)).
+    ///   systemd decodes nothing, so pass the bytes as they are stored.
+    package init(_ bytes: [UInt8], isForSystemd: Bool = false) throws(Failure) {
+        let lines = String(decoding: bytes, as: UTF8.self)
+            .split(omittingEmptySubsequences: false) { ["\n", "\r", "\r\n"].contains($0) }
+        let hasCarriageReturn = bytes.contains(0x0D)
         var rest = lines[...]
         while var line = rest.popFirst()?.withoutPadding {
             let number = rest.startIndex
-            if line.isEmpty || line.hasPrefix("#") || line.hasPrefix(";") { continue }
+            if Self.isSkipped(line) {
+                if isForSystemd, let reason = Self.misreading(ofSkipped: lines[number - 1], before: rest.first) {
+                    throw Failure(line: number, reason: reason)
+                }
+                continue
+            }
             while line.hasSuffix("\\"), let next = rest.popFirst() {
                 line.removeLast()
                 line += next.withoutPadding
             }
-            assignments.append(try Self.assignment(line, number: number))
+            assignments.append(try Self.assignment(line, number: number, keepsCase: isForSystemd))
+            guard isForSystemd else { continue }
+            let written = lines[number - 1..<rest.startIndex]
+            if let reason = Self.misreading(of: line) ?? Self.misreading(ofLines: written, hasCarriageReturn) {
+                throw Failure(line: number, reason: reason)
+            }
         }
     }
 
-    private static func text(of bytes: [UInt8]) -> String {
-        // Without a byte-order mark, UTF-16 shows in the zero half of its first character.
-        let start = Array(bytes.prefix(2))
-        let isBigEndian = start == [0xFE, 0xFF] || start.first == 0
-        guard isBigEndian || start == [0xFF, 0xFE] || start.last == 0 else {
-            return String(decoding: bytes, as: UTF8.self)
-        }
-        let units = stride(from: 0, to: bytes.count - 1, by: 2).map { index in
-            let unit = UInt16(bytes[index]) | UInt16(bytes[index + 1]) << 8
-            return isBigEndian ? unit.byteSwapped : unit
-        }
-        return String(decoding: units, as: UTF16.self)
-    }
+    /// Whether a line without its padding is empty or a comment.
+    static func isSkipped(_ line: String) -> Bool { line.isEmpty || line.hasPrefix("#") || line.hasPrefix(";") }
 
-    private static func assignment(_ line: String, number: Int) throws(Failure) -> Assignment {
+    private static func assignment(_ line: String, number: Int, keepsCase: Bool) throws(Failure) -> Assignment {
         guard !line.unicodeScalars.contains(where: { $0 == "\u{FFFD}" || $0 == "\0" }) else {
-            throw Failure(line: number, reason: "the text is neither UTF-8 nor UTF-16; save the file as UTF-8")
+            throw Failure(line: number, reason: "the file \(UTF8Text.fileRule)")
         }
         let sides = line.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
         var words = sides[0].split(whereSeparator: \.isWhitespace)
         if words.count == 2, words[0].lowercased() == "export" { words.removeFirst() }
-        guard sides.count == 2, words.count == 1,
+        guard sides.count == 2, words.count == 1, words[0].first?.isNumber == false,
             words[0].allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "_") })
         else { throw Failure(line: number, reason: "expected NAME=VALUE, or a comment that begins with #") }
-        return Assignment(name: words[0].uppercased(), value: try value(sides[1], number: number), line: number)
+        let name = keepsCase ? String(words[0]) : words[0].uppercased()
+        return Assignment(name: name, value: try value(sides[1], number: number), line: number)
     }
 
     private static func value(_ written: Substring, number: Int) throws(Failure) -> String {

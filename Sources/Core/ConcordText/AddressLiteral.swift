@@ -1,6 +1,6 @@
 import ConcordBytes
 
-/// Validates IP addresses in the strict syntax of RFC 3986 §3.2.2, which excludes `127.1` and `0x7f000001`.
+/// Reads IP addresses in the strict syntax of RFC 3986 §3.2.2, which excludes `127.1` and `0x7f000001`.
 package enum AddressLiteral {
     package static func isVersion4(_ text: ArraySlice<UInt8>) -> Bool {
         var parts = 0
@@ -56,6 +56,30 @@ package enum AddressLiteral {
         return hasGap ? groups <= 7 : groups == 8
     }
 
+    /// Converts an IP address without brackets to its 4 or 16 bytes. Returns `nil` for any other text.
+    package static func addressBytes(_ text: String) -> [UInt8]? { addressBytes(ArraySlice(text.utf8)) }
+
+    package static func addressBytes(_ text: ArraySlice<UInt8>) -> [UInt8]? {
+        if isVersion4(text) {
+            return text.split(separator: UInt8(ascii: ".")).map { $0.reduce(0) { $0 * 10 + ($1 - 0x30) } }
+        }
+        guard isVersion6(text) else { return nil }
+        var bytes: [UInt8] = []
+        var gap = 0
+        for group in text.split(separator: UInt8(ascii: ":"), omittingEmptySubsequences: false) {
+            if group.isEmpty {
+                gap = bytes.count
+            } else if group.contains(UInt8(ascii: ".")) {
+                bytes += addressBytes(group) ?? []
+            } else {
+                let value = group.reduce(UInt16(0)) { $0 << 4 | UInt16($1.hexadecimalValue ?? 0) }
+                bytes += [UInt8(value >> 8), UInt8(value & 0xFF)]
+            }
+        }
+        bytes.insert(contentsOf: repeatElement(0, count: 16 - bytes.count), at: gap)
+        return bytes
+    }
+
     /// Whether the text is a host name or an IP address without brackets. Addresses are inserted into URLs and proxy
     /// configurations, so characters that could inject syntax or break parsing there are rejected.
     package static func isHost(_ text: ArraySlice<UInt8>) -> Bool {
@@ -65,10 +89,7 @@ package enum AddressLiteral {
         if last.allSatisfy(\.isASCIIDigit) { return isVersion4(text) }
         return labels.allSatisfy { label in
             (1...63).contains(label.count) && label.first != UInt8(ascii: "-")
-                && label.allSatisfy { byte in
-                    byte.isASCIIDigit || (0x61...0x7A).contains(byte | 0x20) || byte == UInt8(ascii: "-")
-                        || byte == UInt8(ascii: "_")
-                }
+                && label.allSatisfy(HostAndPort.isNameByte)
         }
     }
 }

@@ -1,4 +1,4 @@
-import ConcordAPI
+import ConcordText
 import Testing
 
 /// Valid and invalid inputs, based on RFC 8259 and JSONTestSuite (Seriot, "Parsing JSON is a Minefield").

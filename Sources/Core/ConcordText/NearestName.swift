@@ -5,7 +5,7 @@ package enum NearestName {
     package static func of(_ name: String, among candidates: [String]) -> String? {
         var best: (name: String, distance: Int)?
         for candidate in candidates {
-            let distance = distance(name, candidate)
+            let distance = distance(Array(name), Array(candidate))
             let shared = zip(name, candidate).prefix { $0 == $1 }.map(\.0).lastIndex(of: "-").map { $0 + 1 } ?? 0
             guard distance <= 2, distance * 2 < max(name.count, candidate.count) - shared else { continue }
             if distance < best?.distance ?? Int.max {
@@ -18,15 +18,14 @@ package enum NearestName {
     /// Returns the candidate that begins most like `name`, however distant. A small edit distance comes first.
     package static func closest(to name: String, among candidates: [String]) -> String? {
         func rank(_ candidate: String) -> (Int, Int) {
-            (-zip(name, candidate).prefix { $0 == $1 }.count, distance(name, candidate))
+            (-zip(name, candidate).prefix { $0 == $1 }.count, distance(Array(name), Array(candidate)))
         }
         return of(name, among: candidates) ?? candidates.min { rank($0) < rank($1) }
     }
 
     /// Returns the edit distance, counting insertions, deletions, substitutions and adjacent swaps (optimal string
     /// alignment). Words over 64 characters count as infinitely distant, which keeps the table small.
-    static func distance(_ left: String, _ right: String) -> Int {
-        let (a, b) = (Array(left), Array(right))
+    package static func distance<Letter: Equatable>(_ a: [Letter], _ b: [Letter]) -> Int {
         guard a.count <= 64, b.count <= 64 else { return Int.max / 2 }
         var twoBack: [Int] = []
         var previous = Array(0...b.count)

@@ -1,16 +1,8 @@
-import ConcordCommandLine
+import ConcordText
 import Testing
 
 @Suite struct EnvironmentFileTests {
     private static let clean = ["CONCORD_NAME": "a", "CONCORD_DATA": "/srv/café 1"]
-
-    private static func encodings(of text: String) -> [[UInt8]] {
-        [text, "\u{FEFF}" + text].flatMap { (text: String) -> [[UInt8]] in
-            let little = text.utf16.flatMap { [UInt8($0 & 0xFF), UInt8($0 >> 8)] }
-            let big = text.utf16.flatMap { [UInt8($0 >> 8), UInt8($0 & 0xFF)] }
-            return [Array(text.utf8), little, big]
-        }
-    }
 
     @Test(arguments: [
         ["CONCORD_NAME=a", "CONCORD_DATA=/srv/café 1"],
@@ -22,16 +14,14 @@ import Testing
     ])
     func `every way to save a file gives the same variables`(lines: [String]) throws {
         for end in ["\n", "\r\n", "\r"] {
-            for bytes in Self.encodings(of: lines.joined(separator: end)) {
-                #expect(try EnvironmentFile(bytes).variables == Self.clean)
-            }
+            #expect(try EnvironmentFile(Array(lines.joined(separator: end).utf8)).variables == Self.clean)
         }
     }
 
     @Test(arguments: [
         ("name: a", "NAME=VALUE"), ("[concord]", "NAME=VALUE"), ("=a", "NAME=VALUE"), ("A=\"b", "not closed"),
         ("A='b'c", "follows"), ("A=b # c", "comment"), ("A=/b ; c", "comment"), ("A=“b”", "typographic"),
-        ("A=\u{FFFD}", "UTF-8"),
+        ("A=\u{FFFD}", "UTF-8"), ("1A=b", "NAME=VALUE"),
     ])
     func `a doubtful line is refused with its number and cause`(line: String, cause: String) {
         let failure = #expect(throws: EnvironmentFile.Failure.self) {

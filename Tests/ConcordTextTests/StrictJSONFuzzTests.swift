@@ -1,5 +1,5 @@
-import ConcordAPI
 import ConcordBytes
+import ConcordText
 import Foundation
 import Testing
 

@@ -1,4 +1,5 @@
 import ConcordBytes
+import ConcordText
 
 /// Formats and parses the API's durations: integers with units, such as `250ms`, `2s`, `90d` or `1m30s`.
 package enum DurationText {
@@ -33,25 +34,5 @@ package enum DurationText {
         if unit.equals("m") { return 60_000 }
         if unit.equals("h") { return 3_600_000 }
         return unit.equals("d") ? 86_400_000 : nil
-    }
-}
-
-/// Parses unsigned decimal integers.
-package enum DecimalDigits {
-    /// The exclusive upper bound on numbers in the API. JSON parsers may lose precision from 2⁵³ up (RFC 8259 §6).
-    package static let limit: UInt64 = 1 << 53
-
-    /// Returns `nil` if the text is empty, contains a non-digit or overflows 64 bits.
-    package static func number(_ digits: ArraySlice<UInt8>) -> UInt64? {
-        guard !digits.isEmpty else { return nil }
-        var number: UInt64 = 0
-        for digit in digits {
-            guard digit.isASCIIDigit else { return nil }
-            let (tens, overflow) = number.multipliedReportingOverflow(by: 10)
-            let (sum, carry) = tens.addingReportingOverflow(UInt64(digit - 0x30))
-            guard !overflow && !carry else { return nil }
-            number = sum
-        }
-        return number
     }
 }

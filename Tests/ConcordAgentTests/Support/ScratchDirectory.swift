@@ -1,0 +1,1 @@
+../../Support/ScratchDirectory.swift

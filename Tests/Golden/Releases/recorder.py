@@ -34,6 +34,9 @@ class Recorder(Member):
             self.flags += ["--etcd", "--consul-listen", f"{self.host}:{self.consul_port}",
                            "--probe-allow", f"{self.host}/32"]
 
+    def is_raising_level(self) -> bool:
+        return False
+
     def serve(self, level: int, *flags: str) -> None:
         self.level = level
         self.start("--feature-level-max", str(level), *flags)

@@ -58,6 +58,9 @@ def before_upgrade(member: Recorder) -> None:
 
 
 def after_snapshot(member: Recorder) -> None:
+    if member.level >= 5:
+        # The member measures its memory once a second.
+        time.sleep(3)
     member.put("/kept/late", "after the snapshot")
     member.put("/kept/early", "overwritten")
     if member.level >= 3:
@@ -185,6 +188,7 @@ def schedules(member: Recorder) -> None:
     member.mark("retries")
     member.send("DELETE /v1/schedules/retried")
     if member.level >= 6:
+        until(lambda: time.time() % 60 < 15, "a minute has just begun", 60)
         run("calendar", {"lease": lease, "cron": "* * * * *", "zone": "UTC"})
 
 
@@ -215,6 +219,28 @@ def health(member: Recorder) -> None:
 
 
 @since(5)
+def silent_machine(member: Recorder) -> None:
+    if member.level >= 6:
+        # With two silent machines, the leader would doubt its own view.
+        member.send("POST /v1/machines/early/leave")
+    machine = Machine(member, "silent", "127.0.0.5", ttl_ms=2000)
+    body = instance("none", {"name": "up", "tcp": "127.0.0.5:80", "status": "passing"}, address="127.0.0.5")
+    member.send("PUT /v1/services/quiet/one", body, machine.headers)
+    await_removal(member, f"/v1/leases/{machine.lease}")
+    # The leader confirms that the instance is gone within about a second.
+    time.sleep(3)
+    member.mark("silence")
+    if member.level >= 6:
+        machine = Machine(member, "silent", "127.0.0.5", query=f"&id={1:016x}&boot={2:016x}")
+        member.send("PUT /v1/services/quiet/one", body | {"port": 81}, machine.headers)
+        member.send(f"POST /v1/machines/silent?lease={machine.lease}",
+                    [{"service": "quiet", "id": "one", "checked": True}])
+        member.send("POST /v1/machines/silent/leave")
+    # Another machine takes the name.
+    Machine(member, "silent", "127.0.0.6", query=f"&id={2:016x}&boot={3:016x}" * (member.level >= 6))
+
+
+@since(5)
 def machines(member: Recorder) -> None:
     first, second = Machine(member, "first", "127.0.0.2"), Machine(member, "second", "127.0.0.3")
     probe = {"name": "up", "tcp": "127.0.0.2:80"}
@@ -242,25 +268,7 @@ def machines(member: Recorder) -> None:
     member.send("DELETE /v1/services/app/two?lease=none", None, first.headers)
     member.send(f"DELETE /v1/machines/second?as=stopped&lease={second.lease}")
     Machine(member, "first", "127.0.0.4")
-
-
-@since(5)
-def silent_machine(member: Recorder) -> None:
-    machine = Machine(member, "silent", "127.0.0.5", ttl_ms=2000)
-    body = instance("none", {"name": "up", "tcp": "127.0.0.5:80", "status": "passing"}, address="127.0.0.5")
-    member.send("PUT /v1/services/quiet/one", body, machine.headers)
-    await_removal(member, f"/v1/leases/{machine.lease}")
-    # The leader confirms that the instance is gone within about a second.
-    time.sleep(3)
-    member.mark("silence")
-    if member.level >= 6:
-        machine = Machine(member, "silent", "127.0.0.5", query=f"&id={1:016x}&boot={2:016x}")
-        member.send("PUT /v1/services/quiet/one", body | {"port": 81}, machine.headers)
-        member.send(f"POST /v1/machines/silent?lease={machine.lease}",
-                    [{"service": "quiet", "id": "one", "checked": True}])
-        member.send("POST /v1/machines/silent/leave")
-    # Another machine takes the name.
-    Machine(member, "silent", "127.0.0.6", query=f"&id={2:016x}&boot={3:016x}" * (member.level >= 6))
+    member.send("PUT /v1/machines/without-identity?address=127.0.0.7")
 
 
 # The other protocols

@@ -4,7 +4,7 @@ SHELL = bash
 .SHELLFLAGS = -o pipefail -c
 
 PREFIX ?= /usr/local
-PROGRAMS = concordd concord concord-jepsen concord-bench
+PROGRAMS = concordd concord concord-deploy concord-jepsen concord-bench
 SWIFT_PATHS = Sources Jepsen-style Tests docs/examples Package.swift
 
 .PHONY: help run test build install uninstall format check check-long clean needs
@@ -25,12 +25,12 @@ build: needs ## Builds the optimized programs in .build/release.
 
 install: build ## Puts them in /usr/local/bin, or below PREFIX.
 	@bin='$(DESTDIR)$(PREFIX)/bin'; $(AS_OWNER); \
-	$$sudo install -v -D -t "$$bin" $(addprefix .build/release/,$(PROGRAMS)) && \
+	$$sudo install -v -D -t "$$bin" $(addprefix .build/release/,$(PROGRAMS)) docker/deploy/concord-member && \
 	case ":$$PATH:" in *":$(PREFIX)/bin:"*) ;; *) echo 'Add $(PREFIX)/bin to your PATH.' ;; esac
 
 uninstall: ## Removes them again.
 	@bin='$(DESTDIR)$(PREFIX)/bin'; $(AS_OWNER); \
-	for program in $(PROGRAMS); do $$sudo rm -fv "$$bin/$$program" || exit; done
+	for program in $(PROGRAMS) concord-member; do $$sudo rm -fv "$$bin/$$program" || exit; done
 
 format: ## Formats all Swift.
 	swift format --in-place --parallel --recursive $(SWIFT_PATHS)

@@ -66,7 +66,10 @@ let folders = [
         "CConcordAllocator", "CConcordManual", "ConcordKerberos", "CConcordKerberos", "concordd",
     ],
     "Client": ["ConcordClient", "ConcordTestKit", "CConcordTasks"],
-    "Tool": ["ConcordTool", "ConcordCopy", "ConcordCommandLine", "CConcordProcess", "concord"],
+    "Tool": [
+        "ConcordTool", "ConcordCopy", "ConcordCommandLine", "CConcordProcess", "concord", "ConcordDeploy",
+        "concord-deploy",
+    ],
     "Testing": [
         "ConcordScripted", "ConcordSimulator", "ConcordReference", "ConcordScenarios", "ConcordLoad", "ConcordBench",
         "ConcordFleet", "concord-sim", "concord-bench", "concord-work",
@@ -146,6 +149,7 @@ let package = Package(
     products: [
         .executable(name: "concordd", targets: ["concordd"]),
         .executable(name: "concord", targets: ["concord"]),
+        .executable(name: "concord-deploy", targets: ["concord-deploy"]),
         .executable(name: "concord-bench", targets: ["concord-bench"]),
         .executable(name: "concord-jepsen", targets: ["concord-jepsen"]),
         .executable(name: "concord-sim", targets: ["concord-sim"]),
@@ -297,6 +301,12 @@ let package = Package(
                 .target(name: "ConcordHTTP2", condition: socketsOnly),
                 .target(name: "ConcordProbe", condition: socketsOnly), "ConcordText",
             ]),
+        module(
+            "ConcordDeploy",
+            [
+                "ConcordClient", "ConcordAPI", "ConcordModel", "ConcordCommandLine", "ConcordLinux", "ConcordBytes",
+                "ConcordText",
+            ]),
         module("ConcordLoad", ["ConcordHTTP", "ConcordLinux", "ConcordBytes", "ConcordText"]),
         module(
             "ConcordBench",
@@ -336,13 +346,14 @@ let package = Package(
                 "ConcordCalendar",
             ]),
         checker("ConcordChecker"),
-        checker("ConcordHarness", ["ConcordChecker", "ConcordCommandLine"]),
+        checker("ConcordHarness", ["ConcordChecker", "ConcordCommandLine", "ConcordText"]),
         checker(
             "ConcordTrials",
             ["ConcordHarness", "ConcordChecker", "ConcordClient", "ConcordCommandLine", "ConcordLinux"]),
 
         program("concordd", ["ConcordServer", "ConcordDrivers", "ConcordCommandLine", "CConcordAllocator"]),
         program("concord", ["ConcordTool", "ConcordCommandLine"]),
+        program("concord-deploy", ["ConcordDeploy", "ConcordCommandLine"]),
         program("concord-bench", ["ConcordBench", "ConcordCommandLine"]),
         program("concord-jepsen", ["ConcordTrials", "ConcordHarness", "ConcordCommandLine"]),
         program(
@@ -417,6 +428,7 @@ let package = Package(
         tests("ConcordTestKitTests", ["ConcordTestKit", "ConcordClient", "ConcordModel"]),
         tests("ConcordSmokeTests", ["ConcordLinux", "ConcordBytes", "concordd", "concord"]),
         tests("ConcordToolTests", ["ConcordTool", "ConcordScripted", "ConcordEndpoints"]),
+        tests("ConcordDeployTests", ["ConcordDeploy"]),
         tests("ConcordCopyTests", ["ConcordCopy"]),
         tests("ConcordCommandLineTests", ["ConcordCommandLine"]),
         tests(

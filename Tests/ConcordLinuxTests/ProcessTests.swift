@@ -30,6 +30,14 @@ import Testing
         #expect(String(decoding: try output.reader.read(count: 1000), as: UTF8.self) == "a b set\n4\n")
     }
 
+    @Test(arguments: [false, true])
+    func `a child leads a process group of its own, unless it shares the terminal`(sharesTerminal: Bool) throws {
+        let child = try ChildProcess(
+            path: "/bin/sh", arguments: ["-c", "read -r _ _ _ _ group _ </proc/self/stat; [ $group = $$ ]"],
+            standard: .init(sharesTerminal: sharesTerminal))
+        #expect(child.wait(milliseconds: 10_000) == .exited(code: sharesTerminal ? 1 : 0))
+    }
+
     @Test func `starting a missing program fails with not found`() {
         #expect {
             _ = try ChildProcess(path: "/no/such/program", arguments: [])

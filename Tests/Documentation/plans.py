@@ -238,19 +238,16 @@ USES = {
 # The long pages come first, so that the processors have work until the end.
 PLANS = DEPLOYMENT | {f"Tests/Documentation/deploy-{name}.md": runbook({}) for name in ("refusals", "mistakes")} | USES
 
-OLD_DEPLOY = "87fbb798:docs/guides/deploy.md"
+OLD_DEPLOY = "34e20c7c:docs/guides/deploy.md"
 UPGRADE = "docs/guides/runbooks/upgrade.md"
 
 # These need the containers of Tests/EndToEnd/Systemd.
 UNDER_SYSTEMD = {
     "Tests/EndToEnd/Systemd/faults.md": runbook({}),
-    OLD_DEPLOY: Plan({
-        "docker/debian/build": SKIPPED,
-        "concord tls init": Rule(before="PACKAGE=$OLD_PACKAGE provide_package"),
-        "concord status#1": MEMBERS,
-        "concord doctor": REPEATED,
-    }, before=f"umask 022; PATH=$OLD_PROGRAMS:$PATH; {MACHINES}; mount_by_hand c"),
-    f"{UPGRADE}@0.4.0": replace(
+    OLD_DEPLOY: Plan(
+        PLANS[DEPLOYED[0]].rules | {"concord-deploy init": Rule(before="PACKAGE=$OLD_PACKAGE provide_package")},
+        before=f"PATH=$OLD_PROGRAMS:$OLD_SCRIPTS:$PATH; {MACHINES}"),
+    f"{UPGRADE}@0.5.0": replace(
         PLANS[UPGRADE], follows=(OLD_DEPLOY,), before="upgrade_and_go_back",
         after=PLANS[UPGRADE].after + "; is_upgraded && reboot_machines a b c && await 'voters 3' && is_upgraded"),
 }

@@ -17,6 +17,8 @@ import Testing
         "ConcordTestKit": ["Foundation", "Synchronization"],
         "ConcordSimulator": ["Foundation", "Synchronization"],
         "ConcordTool": ["Foundation", "Synchronization"],
+        "ConcordDeploy": ["Foundation"],
+        "concord-deploy": ["Foundation"],
         "ConcordLoad": ["Foundation", "Synchronization"],
         "ConcordBench": ["Foundation", "Synchronization"],
         // These provide terminal and file output on every platform that the client library supports.

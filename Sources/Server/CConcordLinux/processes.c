@@ -40,13 +40,13 @@ int concord_signal_read(int descriptor) {
 // Runs in the child between fork and exec, so it may call only async-signal-safe functions.
 static void become(
     const char *path, char *const *arguments, char *const *environment, const int *standard, int ends_with_thread,
-    int parent, int report) {
+    int shares_terminal, int parent, int report) {
     sigset_t none;
     sigemptyset(&none);
     for (int number = 1; number < 32; number += 1) signal(number, SIG_DFL);
     sigprocmask(SIG_SETMASK, &none, NULL);
     // Use a new process group, so that Ctrl-C reaches only the parent, which decides how to stop its children.
-    setpgid(0, 0);
+    if (!shares_terminal) setpgid(0, 0);
     if (ends_with_thread) {
         prctl(PR_SET_PDEATHSIG, SIGKILL);
         if (getppid() != parent) _exit(127);
@@ -68,7 +68,7 @@ static void become(
 
 int concord_spawn(
     const char *path, char *const *arguments, char *const *environment, int standard_input, int standard_output,
-    int standard_error, int ends_with_thread, int *process) {
+    int standard_error, int ends_with_thread, int shares_terminal, int *process) {
     int report[2];
     if (pipe2(report, O_CLOEXEC) < 0) return -errno;
     int standard[3] = {standard_input, standard_output, standard_error};
@@ -83,7 +83,7 @@ int concord_spawn(
     if (child == 0) {
         // Move the error pipe above the three standard descriptors.
         int writer = fcntl(report[1], F_DUPFD_CLOEXEC, 3);
-        become(path, arguments, environment, standard, ends_with_thread, parent, writer);
+        become(path, arguments, environment, standard, ends_with_thread, shares_terminal, parent, writer);
     }
     close(report[1]);
     int error = 0;

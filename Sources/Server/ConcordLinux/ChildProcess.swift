@@ -14,11 +14,14 @@ package final class ChildProcess: Sendable {
         package var input: Int32?
         package var output: Int32?
         package var error: Int32?
+        /// Whether the child stays in this process group. It can then ask for a password on the terminal, and gets Ctrl-C.
+        package var sharesTerminal: Bool
 
-        package init(input: Int32? = nil, output: Int32? = nil, error: Int32? = nil) {
+        package init(input: Int32? = nil, output: Int32? = nil, error: Int32? = nil, sharesTerminal: Bool = false) {
             self.input = input
             self.output = output
             self.error = error
+            self.sharesTerminal = sharesTerminal
         }
     }
 
@@ -166,7 +169,7 @@ package final class ChildProcess: Sendable {
         }
         let result = unsafe concord_spawn(
             path, argumentPointers, environmentPointers, standard.input ?? -1, standard.output ?? -1,
-            standard.error ?? -1, 1, &identifier)
+            standard.error ?? -1, 1, standard.sharesTerminal ? 1 : 0, &identifier)
         return result < 0
             ? .failure(SystemError(code: -result, operation: "start \(path)")) : .success(identifier)
     }

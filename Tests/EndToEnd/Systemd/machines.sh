@@ -79,16 +79,9 @@ knows_memory_limit() {
         grep '^concord_memory_limit_bytes 2147483648$'
 }
 
-# MARK: Release 0.4.0
+# MARK: Release 0.5.0
 
-# Mounts the disk where the manual of that release says.
-mount_by_hand() {
-    ssh "$1" "mkfs.ext4 -q $disk && mkdir -p -m 700 /var/lib/private && mkdir /var/lib/private/concord &&
-        echo '/disk.img /var/lib/private/concord ext4 loop 0 0' >>/etc/fstab && systemctl daemon-reload &&
-        mount /var/lib/private/concord"
-}
-
-runs_old_release() { [ "$(concord status | grep -c ' 0\.4\.0')" = "$1" ]; }
+runs_old_release() { [ "$(concord status | grep -c ' 0\.5\.0')" = "$1" ]; }
 
 upgrade_and_go_back() (
     cd ~/concord-admin || exit
@@ -99,6 +92,6 @@ upgrade_and_go_back() (
 )
 
 is_upgraded() {
-    runs_old_release 0 && ! concord status | grep 'feature level 5' && [ "$(concord get /greeting)" = hello ] &&
+    runs_old_release 0 && ! ssh c grep LEVEL_MAX /etc/concord/concord.env && [ "$(concord get /greeting)" = hello ] &&
         ssh c mountpoint /var/lib/private/concord
 }

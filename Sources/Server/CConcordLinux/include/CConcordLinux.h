@@ -150,10 +150,11 @@ int concord_signalfd(const int *signals, int count);
 // Returns the next pending signal, or 0 if there is none.
 int concord_signal_read(int descriptor);
 // Starts a child with default signal dispositions and the given standard descriptors (-1 selects /dev/null). If
-// `ends_with_thread` is set, the child is killed when the calling thread exits.
+// `ends_with_thread` is set, the child is killed when the calling thread exits. If `shares_terminal` is set, it stays
+// in this process group.
 int concord_spawn(
     const char *path, char *const *arguments, char *const *environment, int standard_input, int standard_output,
-    int standard_error, int ends_with_thread, int *process);
+    int standard_error, int ends_with_thread, int shares_terminal, int *process);
 int concord_pidfd(int process);
 int concord_kill(int process, int signal);
 // Returns 0 if the child is still running. Otherwise returns 1 and sets `code` to the exit status (if `exited`) or to

@@ -4,6 +4,8 @@ package struct ArgumentDeclaration: Sendable {
     package let placeholder: String
     package let help: String
     package let isRequired: Bool
+    /// Whether it takes all remaining words.
+    package var isRepeated = false
     package let read: @Sendable (String) -> FlagDeclaration.ParsedValue
 }
 
@@ -27,6 +29,16 @@ package struct OptionalArgument<Value: Sendable>: ArgumentProtocol {
 
     package init(_ name: String, _ parser: ValueParser<Value>, help: String) {
         declaration = ArgumentDeclaration(name, parser, isRequired: false, help: help)
+    }
+}
+
+/// All remaining positional arguments. It must come last.
+package struct RepeatedArgument: ArgumentProtocol {
+    package private(set) var declaration: ArgumentDeclaration
+
+    package init(_ name: String, isRequired: Bool, help: String) {
+        declaration = ArgumentDeclaration(name, .anyText, isRequired: isRequired, help: help)
+        declaration.isRepeated = true
     }
 }
 

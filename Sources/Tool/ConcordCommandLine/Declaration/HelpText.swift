@@ -28,7 +28,10 @@ enum HelpText {
         var words = [names(of: path)]
         if !command.subcommands.isEmpty { words.append("COMMAND") }
         words.append("[flags]")
-        words += command.arguments.map { $0.isRequired ? $0.name : "[\($0.name)]" }
+        for argument in command.arguments {
+            let name = argument.name + (argument.isRepeated ? "..." : "")
+            words.append(argument.isRequired ? name : "[\(name)]")
+        }
         return words.joined(separator: " ")
     }
 

@@ -52,7 +52,9 @@ struct ArgumentParser {
 
     private mutating func takePositional(_ word: String, _ rest: inout ArraySlice<String>) throws(Stop) {
         guard !command.subcommands.isEmpty else {
-            guard positionals.count < command.arguments.count else { throw .refuse(.unexpectedArgument(word)) }
+            guard positionals.count < command.arguments.count || command.arguments.last?.isRepeated == true else {
+                throw .refuse(.unexpectedArgument(word))
+            }
             positionals.append(word)
             return
         }
@@ -232,7 +234,7 @@ struct ArgumentParser {
                 if argument.isRequired { throw .refuse(.missingArgument(argument.name)) }
                 continue
             }
-            switch argument.read(positionals[index]) {
+            switch argument.isRepeated ? .value(Array(positionals[index...])) : argument.read(positionals[index]) {
             case .value(let value): values[argument.name] = value
             case .invalid(let expectation):
                 throw .refuse(.invalidValue(positionals[index], of: argument.name, expectation: expectation))

@@ -39,6 +39,10 @@ package struct ParsedArguments: Sendable {
         argumentValues[argument.declaration.name] as? Value
     }
 
+    package subscript(argument: RepeatedArgument) -> [String] {
+        argumentValues[argument.declaration.name] as? [String] ?? []
+    }
+
     /// Returns where a flag's value came from, or `nil` if it has no value.
     package func source(of flag: some FlagProtocol) -> Source? {
         flagSources[flag.declaration.name]

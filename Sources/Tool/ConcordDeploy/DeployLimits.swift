@@ -1,0 +1,23 @@
+import ConcordModel
+
+package enum DeployLimits {
+    /// The lowest feature level at which a member of this release serves, and accepts a peer.
+    package static let featureLevelFloor = Int(ModelLimits.featureLevelFloor)
+    /// The first release that has that level.
+    package static let floorRelease = "0.5.0"
+
+    /// How far a restore puts revisions and epochs above those that the lost cluster may have reached.
+    static let revisionRaise: UInt64 = 1_000_000_000_000
+    static let epochRaise: UInt64 = 1_000_000
+
+    /// Settings, keys and reports take a few kilobytes, so a larger file is the wrong one.
+    static let fileBytesMax = 1 << 20
+    /// The file `installed` needs only each machine's last success, which this many later attempts would push out.
+    static let installationsMax = 1000
+
+    /// A member that the leader has not heard from for this long has missed 40 heartbeats at the default interval.
+    static let silentMilliseconds: UInt64 = 2000
+    /// The time for one request, which is also the default of `concord`.
+    static let requestTimeout = Duration.seconds(10)
+    static let pollInterval = Duration.milliseconds(250)
+}

@@ -21,7 +21,7 @@ import Testing
                 return true
             }
             guard isRefused else { return nil }
-            return .answer(.problem(409, "conflict", retryable: true, retryAfter: 1000))
+            return .answer(.problem(409, "conflict", retryable: true, retryAfter: 100))
         }
     }
 

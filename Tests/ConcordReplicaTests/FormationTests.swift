@@ -52,7 +52,7 @@ import Testing
         for peer in [MemberID(2), MemberID(3)] { member.step(.peerMessage(from: peer, .announce(cluster))) }
         let record = try #require(member.takeEffects().memberRecord)
         member.step(.peerConnected(identity(4, "c")))
-        #expect(member.takeEffects().messages.allSatisfy(\.message.isRecollection))
+        #expect(member.takeEffects().messages.allSatisfy { $0.message.isRecollection })
         member.step(.memberRecordDurable)
         let notified = member.takeEffects().messages.filter {
             if case .formed(cluster, _) = $0.1 { true } else { false }
@@ -109,7 +109,7 @@ import Testing
             member.step(.peerMessage(from: MemberID(id), .announce(cluster)))
         }
         let effects = member.takeEffects()
-        #expect(effects.messages.allSatisfy(\.message.isRecollection) && effects.memberRecord == nil)
+        #expect(effects.messages.allSatisfy { $0.message.isRecollection } && effects.memberRecord == nil)
         // It gets the configuration from a peer that has already formed the cluster.
         member.step(.peerMessage(from: MemberID(2), .formed(cluster, configuration(1, 2, 3))))
         #expect(member.takeEffects().memberRecord?.clusterID == cluster)

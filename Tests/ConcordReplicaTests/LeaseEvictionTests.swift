@@ -59,11 +59,12 @@ import Testing
         let evicted = cluster.now
         cluster.pass(100)
         cluster.unreachable = [cluster.leader]
-        _ = cluster.electAnother()
+        let elected = cluster.electAnother()
         let renewal = cluster.keepAlive(lease, at: cluster.leader)
         cluster.pass(until: evicted + 5150)
         #expect(cluster.isAlive(lease) && cluster.renewal(renewal)?.status == .expired)
-        cluster.pass(200)
+        // The cluster's clock, on which the deadline lies, stands still without a leader.
+        cluster.pass(until: elected + 5350)
         #expect(!cluster.isAlive(lease))
     }
 }

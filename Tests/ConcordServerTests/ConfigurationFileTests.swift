@@ -1,5 +1,6 @@
 import ConcordCommandLine
 import ConcordServer
+import ConcordText
 import Foundation
 import Testing
 

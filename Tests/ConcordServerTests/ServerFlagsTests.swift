@@ -5,6 +5,7 @@ import ConcordLinux
 import ConcordRaft
 import ConcordReplica
 import ConcordServer
+import ConcordText
 import Testing
 
 @Suite struct ServerFlagsTests {

@@ -46,11 +46,12 @@ private func confirmedLoss(upTo index: UInt64?, term: UInt64 = 2) -> PossibleLog
         try member.addRecordedGroup()
         member.zero(place)
         #expect(try DirectoryInspection(member.disk).isDamaged)
-        let recovered = try member.open()
+        let opened = try openDirectory(member.disk)
+        let recovered = opened.recovered
         #expect(recovered.entries == member.entries)
         #expect(recovered.hardState.possibleLogLoss == confirmedLoss(upTo: 13))
         #expect(recovered.notes.count == 1 && !"\(recovered.notes)".contains("nothing is lost"), "\(recovered.notes)")
-        try member.record()
+        try member.record(opened.log.end)
         #expect(try member.open().hardState == recovered.hardState)
         #expect(try !DirectoryInspection(member.disk).isDamaged)
     }

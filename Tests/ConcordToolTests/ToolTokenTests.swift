@@ -16,7 +16,7 @@ import Testing
         #expect(run.code != .success && files["token"] == "old" && run.output.isEmpty == toFile)
     }
 
-    @Test(arguments: ["create other --role admin", "rotate other", "init --socket admin.sock"])
+    @Test(arguments: ["create other --role admin", "rotate other", "init"])
     func `the file of another token is not replaced`(command: String) async throws {
         let (directory, member) = (try TemporaryDirectory(), MemberTransport())
         let token = "concord_admin_" + String(repeating: "5e", count: 32) + "\r\n"

@@ -1,5 +1,6 @@
 import ConcordChecker
 import ConcordCommandLine
+import ConcordText
 import Foundation
 import Synchronization
 

@@ -73,7 +73,8 @@ package enum Server {
         let left = ServerLimits.stopMillisecondsMax - min(elapsed, ServerLimits.stopMillisecondsMax)
         let wait = Int32(min(left, ServerLimits.logEndWaitMilliseconds))
         guard let reason = recorder.recordAtStop(within: wait) else { return }
-        loop.log.warning("log_end_not_recorded", [("reason", .text(reason))])
+        let log = loop.log
+        log.warning("log_end_not_recorded", [("reason", .text(reason))])
     }
 
     private static func checkDescriptorLimit(_ limit: Int, for components: ServerLoop.Components, log: Logger) {

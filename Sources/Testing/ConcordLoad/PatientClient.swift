@@ -1,5 +1,5 @@
 import ConcordHTTP
-package import ConcordLinux
+import ConcordLinux
 package import ConcordText
 import Synchronization
 

@@ -1,5 +1,5 @@
 import ConcordBytes
-package import ConcordLinux
+import ConcordLinux
 package import ConcordText
 
 /// Drives one writer and many watchers of the same nodes from one thread. Checks that every watch receives every change

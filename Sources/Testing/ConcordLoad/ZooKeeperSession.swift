@@ -1,5 +1,5 @@
 import ConcordBytes
-package import ConcordLinux
+import ConcordLinux
 package import ConcordText
 
 /// A blocking ZooKeeper client for pipelined reads. Like a real one, it resumes its session after losing the

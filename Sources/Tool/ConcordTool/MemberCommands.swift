@@ -1,5 +1,6 @@
 import ConcordClient
 import ConcordCommandLine
+import ConcordText
 
 // The `concord member` commands, which show and change the cluster's membership.
 

@@ -20,7 +20,7 @@ struct MemberDirectory {
     init(members: Int = 3, own: Int = 0) throws {
         var opened = try openDirectory(disk)
         var record = opened.member.record
-        record.clusterID = ClusterID(5)
+        record.clusterID = cluster
         record.initialConfiguration = Configuration(
             members: (0..<members).map { (number: Int) in
                 Configuration.Member(

@@ -85,9 +85,8 @@ struct AcknowledgedWrites {
 /// Restarts one member repeatedly, each time on a copy of its directory with a different corruption.
 ///
 /// Raft does not allow rolling a member's disk back, so the other members must not rely on its earlier
-/// acknowledgements. The trial therefore moves leadership before each start and writes only while the member is down.
-/// Before killing the member, it makes sure that both others have the latest term and entry. The cluster is held at
-/// level 4, since from level 5 the others remember a member's starts and would refuse every copy but the first.
+/// acknowledgements, nor remember its earlier starts. The trial therefore restarts them before each start, and writes
+/// only while the member is down. Before killing the member, it makes sure that both have the latest term and entry.
 final class DamageTrial {
     let cluster: ServerCluster
     /// The index of the member under test.
@@ -105,8 +104,7 @@ final class DamageTrial {
     /// Prepares a directory with two snapshots and further writes after them. In a three-member cluster, the member
     /// receives the older snapshot from the leader, so that its log has a base record.
     init(members: Int) throws {
-        let held = members > 1 ? ["--feature-level-max", "4"] : []
-        cluster = try ServerCluster(members, adding: ["--snapshot-after", "16KiB"] + held)
+        cluster = try ServerCluster(members, adding: ["--snapshot-after", "16KiB"])
         try cluster.waitUntilReady()
         let leader = try cluster.leader()
         let chosen = (leader + 1) % members
@@ -188,14 +186,11 @@ final class DamageTrial {
         }
     }
 
-    /// Moves leadership while the member is down, so that the new leader has no match index for it.
-    private func moveLeadership() throws {
-        let leader = try cluster.leader()
-        guard let next = others.first(where: { $0 != leader }) else { return }
-        let wish = "{\"to\":\"\(cluster.slots[next].name)\"}"
-        try eventually("another one leads") {
-            try cluster.client(leader).request("POST", "/v1/cluster/leader", body: wish).status == 200
-        }
+    /// Makes the others forget all that they know about the member, which must be down.
+    private func restartOthers() throws {
+        for other in others { cluster.kill(other) }
+        for other in others { try cluster.start(other) }
+        try cluster.waitUntilReady(others)
     }
 
     /// Makes the member lose log entries, leaving a truncation record in its log and a log-loss marker in its vote
@@ -211,7 +206,7 @@ final class DamageTrial {
             guard try image.file("vote").read(4..<5) == [2], (try? DamagePlaces(in: image).ofEnd()) != nil else {
                 continue
             }
-            try moveLeadership()
+            try restartOthers()
             let server = try ServerProcess(
                 cluster.arguments(index) + cluster.flags, in: cluster.scratch, name: "as-it-is")
             guard try outcome(of: server) == nil else {
@@ -252,8 +247,8 @@ final class DamageTrial {
         let damaged = try image.damaged(place.edits)
         try damaged.write(to: path)
         if !isAlone {
+            try restartOthers()
             let writer = try cluster.client(others[starts % others.count])
-            try moveLeadership()
             try acknowledged.put("/beat", "\(place)", through: writer)
         }
         starts += 1

@@ -288,6 +288,7 @@ class Member:
         return concord("--endpoints", self.url, *flags, *words)
 
     def require_tokens(self) -> Self:
+        Path("admin.token").unlink(missing_ok=True)
         concord("token", "init", "--socket", self.admin_socket, "--out", "admin.token")
         self.token = Path("admin.token").read_text().strip()
         return self

@@ -6,6 +6,7 @@ import ConcordModel
 import ConcordRaft
 import ConcordReplica
 import ConcordState
+import ConcordText
 
 // The routes under /v1/agent and /v1/status, and the catalog's writes. Any member acts as the agent of any caller.
 

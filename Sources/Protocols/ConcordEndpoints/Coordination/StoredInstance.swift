@@ -29,7 +29,7 @@ struct StoredInstance {
         let document = view.document
         var scanner = JSONScanner(document)
         while scanner.take("{") || scanner.take(","), let name = try? scanner.rawString(), scanner.take(":"),
-            let range = try? scanner.skipTrustedValue()
+            let range = try? scanner.skipTrustedValue(), range.upperBound < document.count
         {
             let value = document[range]
             if document.matches("address", in: name) { address = value.dropFirst().dropLast() }

@@ -5,7 +5,7 @@ package import ConcordLinux
 internal import ConcordModel
 package import ConcordRaft
 internal import ConcordReplica
-internal import ConcordText
+package import ConcordText
 
 /// Asks a running cluster to add this member, and retries until it succeeds. The requests block, so they run on their
 /// own thread.

@@ -1,5 +1,6 @@
 internal import ConcordAPI
 internal import ConcordBytes
+internal import ConcordDrivers
 internal import ConcordLinux
 
 /// The admin token of `concordd dev --secure`, which is kept in the cluster's directory.

@@ -4,6 +4,7 @@ internal import ConcordLinux
 internal import ConcordModel
 internal import ConcordReplica
 internal import ConcordState
+internal import ConcordText
 
 /// Tells the member of its machine, and logs the limits that follow from it.
 struct VitalsKeeper {

@@ -61,7 +61,8 @@ extension Tool {
     /// Returns the id of a token in this file that the command does not supersede. The first token of a new cluster
     /// supersedes none, because one of the same id belongs to another cluster.
     private func otherToken(in file: String) -> String? {
-        guard AtomicFile.kind(of: file) == .regular, let text = try? String(contentsOfFile: file, encoding: .utf8),
+        guard AtomicFile.kind(of: file) == .regular,
+            let text = try? TextInput.read(file, bytesMax: TokenText.fileBytesMax),
             case let bytes = ArraySlice(text.utf8), let range = TokenText.range(in: bytes)
         else { return nil }
         let id = String(decoding: TokenText.principal(of: bytes[range]).name, as: UTF8.self)

@@ -1,3 +1,5 @@
+import ConcordText
+
 #if SocketTransport
     import ConcordClient
     import ConcordCommandLine

@@ -346,7 +346,7 @@ let package = Package(
                 "ConcordCalendar",
             ]),
         checker("ConcordChecker"),
-        checker("ConcordHarness", ["ConcordChecker", "ConcordCommandLine", "ConcordText"]),
+        checker("ConcordHarness", ["ConcordChecker", "ConcordCommandLine"]),
         checker(
             "ConcordTrials",
             ["ConcordHarness", "ConcordChecker", "ConcordClient", "ConcordCommandLine", "ConcordLinux"]),

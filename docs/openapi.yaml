@@ -50,6 +50,9 @@ info:
     **Clusters.** Every response of a member that belongs to a cluster has `Concord-Cluster` with the cluster's id. Lease
     ids, fencing tokens, revisions and offsets mean something else in a cluster that was rebuilt at the same address, so
     send that header back with every request that uses one. Another cluster refuses the request with 409 `other_cluster`.
+    An id whose digits 13 to 18 are `5ecce5` is that of a cluster that has taken over from another. Of those with the same
+    first 12 digits, send the highest that you have seen as `Concord-Successor` with every request. A cluster from which the
+    one in either header has taken over answers with 503 `recovering`, so try another member.
 
     **Access control.** Once a cluster has access tokens, requests need `Authorization: Bearer TOKEN` or a client certificate,
     unless the role `anonymous` allows them. docs/reference/rights.md lists the right that each request needs. A stream

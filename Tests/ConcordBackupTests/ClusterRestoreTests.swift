@@ -10,7 +10,10 @@ import Testing
 
 /// Tests restoring a backup as a new cluster.
 @Suite struct ClusterRestoreTests {
-    private let restoration = ClusterRestore(member: MemberID(0xB1), name: "new", peerAddress: "127.0.0.1:7401")
+    /// The start of 2030, which is 315,619,200 s after that of 2020.
+    private static let now: UInt64 = 1_893_456_000_000
+    private let restoration = ClusterRestore(
+        member: MemberID(0xB1), name: "new", peerAddress: "127.0.0.1:7401", takesOver: true, wallMilliseconds: now)
 
     private func restore(
         _ restoration: ClusterRestore, on disk: SimulatedDisk, _ source: BackupSource = source()
@@ -28,8 +31,8 @@ import Testing
     @Test func `a restored member has new ids and a higher term, and needs no repair`() throws {
         let disk = SimulatedDisk(seed: 1)
         let summary = try restore(restoration, on: disk)
-        #expect(summary.state?.revision == sampleState().revision.rawValue + 1_000_000_000_000)
-        #expect(summary.state?.epoch == 1_000_006 && summary.term == 1_000_006 && summary.index == 40)
+        #expect(summary.state?.revision == 31_561_920_000_000)
+        #expect(summary.state?.epoch == 315_619_200 && summary.term == 315_619_200 && summary.index == 40)
         let opened = try open(disk)
         let record = opened.member.record
         #expect(record.id == MemberID(0xB1) && record.name == "new")
@@ -37,12 +40,13 @@ import Testing
         let members = try #require(record.initialConfiguration).members
         #expect(members.map(\.id) == [MemberID(0xB1)] && members.map(\.peerAddress) == ["127.0.0.1:7401"])
         #expect(opened.recovered.notes.isEmpty && opened.recovered.entries.isEmpty)
-        #expect(opened.recovered.hardState == HardState(term: Term(1_000_006), votedFor: nil))
+        #expect(opened.recovered.hardState == HardState(term: Term(315_619_200), votedFor: nil))
         #expect(opened.recovered.released == opened.snapshot?.header.base.position)
     }
 
     @Test func `two restores of one backup create different clusters`() throws {
-        let other = ClusterRestore(member: MemberID(0xB2), name: "new", peerAddress: "127.0.0.1:7401")
+        var other = restoration
+        other.member = MemberID(0xB2)
         let first = try restore(restoration, on: SimulatedDisk(seed: 1))
         let second = try restore(other, on: SimulatedDisk(seed: 2))
         #expect(first.cluster != second.cluster)
@@ -114,7 +118,7 @@ import Testing
             }
         }
         run(until: 2500)
-        #expect(replica.status.raftStatus.role == .leader && replica.status.raftStatus.term > Term(1_000_006))
+        #expect(replica.status.raftStatus.role == .leader && replica.status.raftStatus.term > Term(315_619_200))
         let put = PutOperation(key: Key(text: "/after"), value: [1])
         let write = ReplicaRequest.Body.write(.put(put), .none)
         replica.step(.request(ReplicaRequest(id: RequestID(1), timeoutMilliseconds: 1000, body: write)))
@@ -140,6 +144,59 @@ import Testing
             #expect(throws: ClusterRestoreError.self) { try self.restore(far, on: disk) }
             #expect(disk.operations == 0)
         }
+    }
+
+    /// Restores the sample at the given revision of the given cluster, some seconds from now.
+    private func restored(
+        _ cluster: ClusterID = oldCluster, at revision: UInt64 = 1000, after seconds: Int64 = 0, takesOver: Bool = true
+    ) throws -> (cluster: ClusterID, revision: UInt64) {
+        var (restoration, source) = (restoration, source())
+        restoration.wallMilliseconds = UInt64(Int64(Self.now) + seconds * 1000)
+        restoration.takesOver = takesOver
+        source.header.cluster = cluster
+        source.state.resetForNewCluster(revision: Revision(revision), epoch: source.state.epoch, members: [])
+        let summary = try restore(restoration, on: SimulatedDisk(seed: 1), source)
+        return (try #require(ClusterID(summary.cluster)), try #require(summary.state?.revision))
+    }
+
+    @Test(arguments: [1000, 31_561_919_999_000, 1 << 47] as [UInt64])
+    func `a later restore of one backup begins above what the earlier one can have written`(revision: UInt64) throws {
+        let (first, second) = (try restored(at: revision), try restored(at: revision, after: 60))
+        #expect(first.revision >= revision + 1_000_000_000_000)
+        #expect(second.revision >= first.revision + 60 * 100_000)
+        #expect(second.cluster.succeeds(first.cluster) && !first.cluster.succeeds(second.cluster))
+    }
+
+    @Test func `tokens rise from a successor to its own successor, and on to a restore of the first backup`() throws {
+        let first = try restored()
+        let second = try restored(first.cluster, at: first.revision + 5000, after: 60)
+        let third = try restored(after: 120)
+        #expect(first.revision + 5000 < second.revision && second.revision + 5000 < third.revision)
+        #expect(third.cluster.succeeds(second.cluster) && second.cluster.succeeds(first.cluster))
+        #expect(third.revision < 1 << 48 && first.cluster.succeeds(oldCluster))
+    }
+
+    @Test func `a successor's backup is succeeded even by a clock that is behind`() throws {
+        let first = try restored()
+        let second = try restored(first.cluster, at: first.revision + 5000, after: -3600)
+        #expect(second.cluster.succeeds(first.cluster) && second.revision > first.revision + 1_000_000_000_000)
+    }
+
+    @Test func `a drill is related to no cluster, nor is what takes over from it`() throws {
+        let (successor, drill) = (try restored(), try restored(after: 60, takesOver: false))
+        let next = try restored(drill.cluster, at: drill.revision, after: 120)
+        for cluster in [drill.cluster, next.cluster] {
+            #expect([oldCluster, successor.cluster].allSatisfy { !cluster.succeeds($0) && !$0.succeeds(cluster) })
+        }
+    }
+
+    @Test(arguments: [0, 1_700_000_000_000, 5_000_000_000_000, .max] as [UInt64])
+    func `an absurd time is rejected before anything is written`(milliseconds: UInt64) {
+        var restoration = restoration
+        restoration.wallMilliseconds = milliseconds
+        let disk = SimulatedDisk(seed: 1)
+        #expect(throws: ClusterRestoreError.absurdTime(milliseconds)) { try self.restore(restoration, on: disk) }
+        #expect(disk.operations == 0)
     }
 
     @Test func `an impossible cluster clock is rejected before anything is written`() {

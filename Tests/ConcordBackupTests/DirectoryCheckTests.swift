@@ -241,7 +241,9 @@ import Testing
 
     @Test func `a restored directory passes`() throws {
         let disk = SimulatedDisk(seed: 1)
-        let restoration = ClusterRestore(member: MemberID(0xB1), name: "new", peerAddress: "127.0.0.1:7401")
+        let restoration = ClusterRestore(
+            member: MemberID(0xB1), name: "new", peerAddress: "127.0.0.1:7401", takesOver: true,
+            wallMilliseconds: BackupLimits.wallClock.lowerBound)
         let summary = try restoration.make(try read(backup()), on: disk, segmentBytes: smallSegment)
         let check = try DirectoryCheck(disk)
         #expect(check.findings.isEmpty && check.end == check.snapshot)

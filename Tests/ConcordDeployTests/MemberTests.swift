@@ -88,14 +88,14 @@ import Testing
 
     @Test func `a restore needs the old cluster to be cleared and silent`() throws {
         var cluster = try cleared()
-        let restore = DeployStage.restore("a", backup: "file", raise: nil)
+        let restore = DeployStage.restore("a", backup: "file", flags: ["--take-over"])
         cluster.facts.cluster = try Rehearsal().facts.cluster
         #expect(cluster.refusal(restore).hasPrefix("the old cluster still answers"))
         cluster.change("c") { $0.state = .stopped }
         #expect(cluster.refusal(restore).hasPrefix("c still has its data"))
     }
 
-    @Test func `a restore recalls roles and priorities, and the next begins above it`() throws {
+    @Test func `a restore recalls roles and priorities`() throws {
         var cluster = try cleared()
         try cluster.run(.recordRestore("a", report: Self.report))
         #expect(try cluster.setting("CONCORD_OBSERVER", of: "a") == nil)
@@ -103,17 +103,17 @@ import Testing
         #expect(try cluster.setting("CONCORD_JOIN", of: "c") == "https://10.0.0.1:7400")
         #expect(cluster["c.priority"] == "0\n")
         #expect(cluster.installed("concord.env", on: "a")?.contains("CONCORD_CLUSTER_ID=22\n") == true)
-        let words = "restore --from - --name a --peer-listen 10.0.0.1:7401 --raise 2000000000000 --raise-epoch 2000000"
+        let words = "restore --from - --name a --peer-listen 10.0.0.1:7401 --take-over"
         let command = MachineCommand(words.split(separator: " ").map(String.init), data: "/var/lib/concord")
         #expect(
-            try cluster.plan(.restore("a", backup: "file", raise: nil)) == [.restore(command, on: "a", backup: "file")])
-        let again = try cluster.run(.recordRestore("a", report: Self.report))
-        #expect("\(again.suffix(1))".contains("fencing tokens may repeat"))
+            try cluster.plan(.restore("a", backup: "file", flags: ["--take-over"])) == [
+                .restore(command, on: "a", backup: "file")
+            ])
     }
 
     @Test func `a survivor is refused if another has later writes, but not for an election alone`() throws {
         var cluster = try cleared()
-        let restore = DeployStage.restore("a", backup: nil, raise: nil)
+        let restore = DeployStage.restore("a", backup: nil, flags: ["--take-over"])
         cluster.facts.positions[.clearedLog("a")] = StoredPosition(cluster: "1", index: 5, revision: 2, epoch: 1)
         cluster.facts.positions[.clearedLog("b")] = .some(nil)
         cluster.facts.positions[.clearedLog("c")] = StoredPosition(cluster: "1", index: 6, revision: 2, epoch: 2)

@@ -93,8 +93,12 @@ import Testing
         ("install --force a b", DeployStage?.some(.install(["a", "b"], isForced: true))), ("start", .start([])),
         ("disk /dev/x a", .disk("/dev/x", ["a"])), ("add d=10.0.0.4 --observer", .add("d=10.0.0.4", isObserver: true)),
         ("clear --discard --all", .clearAll(discards: true)), ("clear c", .clear("c", discards: false)),
-        ("restore a --survivor", .restore("a", backup: nil, raise: nil)),
-        ("restore a file --raise 5", .restore("a", backup: "file", raise: 5)),
+        ("restore a --survivor --drill", .restore("a", backup: nil, flags: ["--drill"])),
+        (
+            "restore a file --take-over --raise 5",
+            .restore("a", backup: "file", flags: ["--take-over", "--raise", "5"])
+        ),
+        ("restore a file", nil), ("restore a file --take-over --drill", nil),
         ("back-up a /mnt age1x", .backUp("a", target: "/mnt", recipient: "age1x")),
         ("init", nil), ("clear", nil), ("clear a --all", nil), ("restore a", nil), ("remove a b", nil),
     ])

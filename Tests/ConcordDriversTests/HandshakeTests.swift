@@ -5,73 +5,25 @@ import ConcordRaft
 import ConcordReplica
 import Testing
 
-/// Both sides of a handshake and the bytes in transit between them.
-private struct Conversation {
-    var dialer: Handshake
-    var acceptor: Handshake
-    var toAcceptor = ByteQueue()
-    var toDialer = ByteQueue()
-    var dialerResult = Handshake.Progress.needMore
-    var acceptorResult = Handshake.Progress.needMore
-
-    init(
-        dialer: PeerIdentity = identity("a"), acceptor: PeerIdentity = identity("b"), dialerSecret: String = "secret",
-        acceptorSecret: String = "secret", dialerNonce: UInt8 = 1, acceptorNonce: UInt8 = 2,
-        dialerExpects: UInt128? = nil, acceptorExpects: UInt128? = nil
-    ) {
-        self.dialer = Handshake(
-            role: .dialer, identity: dialer, secret: Array(dialerSecret.utf8), nonce: nonce(dialerNonce),
-            expectedCluster: dialerExpects.map(ClusterID.init), output: &toAcceptor)
-        self.acceptor = Handshake(
-            role: .acceptor, identity: acceptor, secret: Array(acceptorSecret.utf8), nonce: nonce(acceptorNonce),
-            expectedCluster: acceptorExpects.map(ClusterID.init), output: &toDialer)
-    }
-
-    /// Delivers bytes in both directions until none are left.
-    mutating func run() {
-        while !toAcceptor.isEmpty || !toDialer.isEmpty {
-            if case .needMore = acceptorResult {
-                acceptorResult = acceptor.receive(&toAcceptor, output: &toDialer)
-            } else {
-                toAcceptor.consume(toAcceptor.count)
-            }
-            if case .needMore = dialerResult {
-                dialerResult = dialer.receive(&toDialer, output: &toAcceptor)
-            } else {
-                toDialer.consume(toDialer.count)
-            }
-        }
-    }
-}
-
-private func nonce(_ byte: UInt8) -> [UInt8] { [UInt8](repeating: byte, count: PeerHello.nonceBytes) }
-
-private func identity(_ name: String, cluster: UInt128? = nil, id: UInt128? = nil) -> PeerIdentity {
-    PeerIdentity(
-        id: MemberID(id ?? UInt128(name.utf8.first ?? 0)), name: name, boot: 3, peerAddress: "127.0.0.1:7401",
-        clientURL: "http://127.0.0.1:7400", featureLevel: ModelLimits.featureLevel, build: "1.0",
-        clusterID: cluster.map(ClusterID.init))
-}
-
 @Suite struct HandshakeTests {
     @Test func `each side learns the other's identity`() {
-        var conversation = Conversation(dialer: identity("a", cluster: 9), acceptor: identity("b", cluster: 9))
+        var conversation = Conversation(dialer: peerIdentity("a", cluster: 9), acceptor: peerIdentity("b", cluster: 9))
         conversation.run()
-        #expect(conversation.dialerResult == .established(identity("b", cluster: 9)))
-        #expect(conversation.acceptorResult == .established(identity("a", cluster: 9)))
+        #expect(conversation.dialerResult == .established(peerIdentity("b", cluster: 9)))
+        #expect(conversation.acceptorResult == .established(peerIdentity("a", cluster: 9)))
     }
 
     @Test func `a handshake succeeds when one side has no cluster yet`() {
-        var conversation = Conversation(dialer: identity("a"), acceptor: identity("b", cluster: 9))
+        var conversation = Conversation(dialer: peerIdentity("a"), acceptor: peerIdentity("b", cluster: 9))
         conversation.run()
-        #expect(conversation.dialerResult == .established(identity("b", cluster: 9)))
-        #expect(conversation.acceptorResult == .established(identity("a")))
+        #expect(conversation.dialerResult == .established(peerIdentity("b", cluster: 9)))
+        #expect(conversation.acceptorResult == .established(peerIdentity("a")))
     }
 
     @Test func `a member without a secret connects only to another without one`() {
         var none = Conversation(dialerSecret: "", acceptorSecret: "")
         none.run()
-        #expect(none.dialerResult == .established(identity("b")))
+        #expect(none.dialerResult == .established(peerIdentity("b")))
         var one = Conversation(dialerSecret: "", acceptorSecret: "secret")
         one.run()
         #expect(one.acceptorResult == .failed(.wrongSecret))
@@ -95,7 +47,7 @@ private func identity(_ name: String, cluster: UInt128? = nil, id: UInt128? = ni
     }
 
     @Test func `both sides detect a cluster mismatch after authenticating`() {
-        var conversation = Conversation(dialer: identity("a", cluster: 8), acceptor: identity("b", cluster: 9))
+        var conversation = Conversation(dialer: peerIdentity("a", cluster: 8), acceptor: peerIdentity("b", cluster: 9))
         conversation.run()
         let (eight, nine) = (ClusterID(8), ClusterID(9))
         #expect(conversation.acceptorResult == .failed(.otherCluster(theirs: eight, own: nine)))
@@ -104,22 +56,24 @@ private func identity(_ name: String, cluster: UInt128? = nil, id: UInt128? = ni
 
     @Test func `a joining member accepts only the expected cluster`() {
         let (eight, nine) = (ClusterID(8), ClusterID(9))
-        var wrong = Conversation(dialer: identity("a", cluster: 8), acceptor: identity("b"), acceptorExpects: 9)
+        var wrong = Conversation(dialer: peerIdentity("a", cluster: 8), acceptor: peerIdentity("b"), acceptorExpects: 9)
         wrong.run()
         #expect(wrong.acceptorResult == .failed(.otherCluster(theirs: eight, own: nine)))
         #expect(wrong.dialerResult == .failed(.otherCluster(theirs: nine, own: eight)))
-        var right = Conversation(dialer: identity("a", cluster: 9), acceptor: identity("b"), acceptorExpects: 9)
+        var right = Conversation(dialer: peerIdentity("a", cluster: 9), acceptor: peerIdentity("b"), acceptorExpects: 9)
         right.run()
-        #expect(right.acceptorResult == .established(identity("a", cluster: 9)))
+        #expect(right.acceptorResult == .established(peerIdentity("a", cluster: 9)))
         // The joining member must report no cluster id, or it would not be sent the configuration.
-        #expect(right.dialerResult == .established(identity("b")))
-        var dialling = Conversation(dialer: identity("a"), acceptor: identity("b", cluster: 8), dialerExpects: 9)
+        #expect(right.dialerResult == .established(peerIdentity("b")))
+        var dialling = Conversation(
+            dialer: peerIdentity("a"), acceptor: peerIdentity("b", cluster: 8), dialerExpects: 9)
         dialling.run()
         #expect(dialling.dialerResult == .failed(.otherCluster(theirs: eight, own: nine)))
     }
 
     @Test func `a peer with this member's own id is rejected`() {
-        var conversation = Conversation(dialer: identity("a"), acceptor: identity("b", id: identity("a").id.rawValue))
+        var conversation = Conversation(
+            dialer: peerIdentity("a"), acceptor: peerIdentity("b", id: peerIdentity("a").id.rawValue))
         conversation.run()
         #expect(conversation.acceptorResult == .failed(.ownID))
         #expect(conversation.dialerResult == .failed(.refused(.ownID)))
@@ -151,7 +105,7 @@ private func identity(_ name: String, cluster: UInt128? = nil, id: UInt128? = ni
 
         // Another dialer's hello must be rejected too, or it could elicit a proof for the wrong role.
         var other = ByteQueue()
-        _ = Handshake(role: .dialer, identity: identity("c"), secret: [], nonce: nonce(5), output: &other)
+        _ = Handshake(role: .dialer, identity: peerIdentity("c"), secret: [], nonce: peerNonce(5), output: &other)
         var fresh = Conversation()
         #expect(fresh.dialer.receive(&other, output: &output) == .failed(.malformed))
     }
@@ -202,8 +156,8 @@ private func identity(_ name: String, cluster: UInt128? = nil, id: UInt128? = ni
                 }
             }
         }
-        #expect(conversation.dialerResult == .established(identity("b")))
-        #expect(conversation.acceptorResult == .established(identity("a")))
+        #expect(conversation.dialerResult == .established(peerIdentity("b")))
+        #expect(conversation.acceptorResult == .established(peerIdentity("a")))
     }
 
     @Test func `bytes after the handshake stay in the input`() {
@@ -212,7 +166,7 @@ private func identity(_ name: String, cluster: UInt128? = nil, id: UInt128? = ni
         _ = conversation.dialer.receive(&conversation.toDialer, output: &conversation.toAcceptor)
         conversation.toAcceptor.append([1, 2, 3])
         let result = conversation.acceptor.receive(&conversation.toAcceptor, output: &conversation.toDialer)
-        #expect(result == .established(identity("a")))
+        #expect(result == .established(peerIdentity("a")))
         #expect(conversation.toAcceptor.take(3) == [1, 2, 3])
     }
 
@@ -256,11 +210,11 @@ private func identity(_ name: String, cluster: UInt128? = nil, id: UInt128? = ni
     }
 
     @Test func `a peer that offers less than the floor is refused`() {
-        var peer = identity("n")
+        var peer = peerIdentity("n")
         peer.featureLevel = ModelLimits.featureLevelFloor - 1
         var (conversation, input) = (Conversation(), ByteQueue())
         PeerFrame.append(.hello, to: &input) {
-            $0.writeRaw(PeerHello(role: .dialer, nonce: nonce(4), identity: peer).encoded())
+            $0.writeRaw(PeerHello(role: .dialer, nonce: peerNonce(4), identity: peer).encoded())
         }
         let result = conversation.acceptor.receive(&input, output: &conversation.toDialer)
         #expect(result == .failed(.levelTooLow(peer.featureLevel)))
@@ -269,21 +223,21 @@ private func identity(_ name: String, cluster: UInt128? = nil, id: UInt128? = ni
     }
 
     @Test func `extra hello fields are accepted only from a newer compatible build`() throws {
-        var bytes = PeerHello(role: .dialer, nonce: nonce(4), identity: identity("n")).encoded()
+        var bytes = PeerHello(role: .dialer, nonce: peerNonce(4), identity: peerIdentity("n")).encoded()
         bytes[6] = 2
         bytes.append(contentsOf: [1, 2, 3])
-        #expect(try PeerHello(decoding: bytes).identity == identity("n"))
+        #expect(try PeerHello(decoding: bytes).identity == peerIdentity("n"))
         bytes[6] = 1
         #expect(throws: PeerHello.Failure.malformed) { try PeerHello(decoding: bytes) }
     }
 
     @Test func `a hello has the byte layout described in docs/formats.md`() {
-        var peer = identity("n", cluster: 0x0102, id: 0x0304)
+        var peer = peerIdentity("n", cluster: 0x0102, id: 0x0304)
         peer.boot = 5
         peer.featureLevel = 6
-        let bytes = PeerHello(role: .acceptor, nonce: nonce(7), identity: peer).encoded()
+        let bytes = PeerHello(role: .acceptor, nonce: peerNonce(7), identity: peer).encoded()
         #expect(Array(bytes[0..<9]) == Array("CPHI".utf8) + [1, 0, 1, 0, 2])
-        #expect(Array(bytes[9..<41]) == nonce(7))
+        #expect(Array(bytes[9..<41]) == peerNonce(7))
         #expect(bytes[41] == 4 && bytes[42] == 3 && bytes[43..<57].allSatisfy { $0 == 0 })
         #expect(bytes[57] == 5 && bytes[58..<65].allSatisfy { $0 == 0 })
         #expect(bytes[65] == 2 && bytes[66] == 1 && bytes[67..<81].allSatisfy { $0 == 0 })

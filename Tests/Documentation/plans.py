@@ -116,7 +116,8 @@ DEPLOYMENT = {
         "add --observer": Rule(before="machine d 10.0.0.4"),
         "demote d": Rule(after="""concord-deploy restart d && concord member promote d -w &&
             concord member demote b -w && concord snapshot save roles && concord-deploy clear --all &&
-            concord-deploy restore a roles && concord-deploy start &&
+            concord-deploy restore a roles --take-over --lease-wait 0s &&
+            concord-deploy start &&
             [[ $(concord member list) =~ \\ b\\ +observer.*c=0 ]] && concord-deploy remove b"""),
     }),
     "docs/guides/runbooks/standby.md": Plan({"restore d": NUMBERS}, follows=("docs/guides/deploy.md",), before="""

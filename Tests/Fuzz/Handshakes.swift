@@ -48,7 +48,7 @@ private func identity(_ id: UInt128) -> PeerIdentity {
 private func framed(_ parts: inout InputBytes, role: PeerHello.Role, echoes: Bool) -> [UInt8] {
     var queue = ByteQueue()
     for _ in 0..<6 where !parts.isEmpty {
-        let kind = PeerFrame.Kind(rawValue: parts.byte() & 19) ?? .hello
+        let kind = PeerFrame.Kind(rawValue: parts.byte() & 23) ?? .hello
         var payload = parts.piece()
         if kind == .hello, payload.count < 4 {
             let other: PeerHello.Role = role == .dialer ? .acceptor : .dialer

@@ -87,7 +87,8 @@ enum RebuildNemesis: String, Nemesis {
         try HostTools.run(
             program,
             [
-                "restore", "--from", empty, "--data", restored, "--name", cluster.addresses[0].name, "--raise",
+                "restore", "--drill", "--from", empty, "--data", restored, "--name", cluster.addresses[0].name,
+                "--raise",
                 "\(raise)",
                 "--advertise-peer", "127.0.0.1:\(cluster.proxy.ports[0])",
             ])

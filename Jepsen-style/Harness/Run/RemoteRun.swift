@@ -1,6 +1,5 @@
 import ConcordChecker
 import ConcordCommandLine
-import ConcordText
 import Foundation
 import Synchronization
 
@@ -199,7 +198,7 @@ final class RemoteRun: Sendable {
         let script = "exec >>\"$0\" 2>&1; /bin/sh -c \"$1\"; echo $? >\"$2\""
         process.arguments = ["-c", script, directory + "/faults.log", command, statusFile]
         process.environment = ProcessInfo.processInfo.environment.merging([
-            "MEMBER_INDEX": "\(member)", "MEMBER_HOST": endpoint.address.host, "MEMBER_URL": "\(endpoint)",
+            "MEMBER_INDEX": "\(member)", "MEMBER_HOST": endpoint.host, "MEMBER_URL": "\(endpoint)",
         ]) { $1 }
         process.standardInput = FileHandle.nullDevice
         try process.runAlone()

@@ -54,7 +54,8 @@ type Client struct {
 	now                         func() instant
 	attemptTimeout, releaseWait time.Duration
 	// cluster is the id of the cluster that has answered last.
-	cluster atomic.Value
+	cluster   atomic.Value
+	successor successor
 
 	mu sync.Mutex
 	// running holds what Close must cancel. It is nil once the client is closed.

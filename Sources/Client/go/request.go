@@ -78,10 +78,10 @@ func (c *Client) open(ctx context.Context, m *member, r request) (*http.Response
 		return nil, &Error{Code: "too_large", Detail: fmt.Sprintf("the request has %d bytes, and the limit is %d", len(r.body), limit)}
 	}
 	token := c.token.current(false)
-	response, err := send(ctx, m, r, token)
+	response, err := c.send(ctx, m, r, token)
 	if err != nil && err.Status == http.StatusUnauthorized {
 		if newer := c.token.current(true); newer != token {
-			response, err = send(ctx, m, r, newer)
+			response, err = c.send(ctx, m, r, newer)
 		}
 	}
 	if err == nil {
@@ -90,7 +90,7 @@ func (c *Client) open(ctx context.Context, m *member, r request) (*http.Response
 	return response, err
 }
 
-func send(ctx context.Context, m *member, r request, token string) (*http.Response, *Error) {
+func (c *Client) send(ctx context.Context, m *member, r request, token string) (*http.Response, *Error) {
 	var wasConnected atomic.Bool
 	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GotConn: func(httptrace.GotConnInfo) { wasConnected.Store(true) },
@@ -109,6 +109,9 @@ func send(ctx context.Context, m *member, r request, token string) (*http.Respon
 	if r.cluster != "" {
 		message.Header.Set("Concord-Cluster", r.cluster)
 	}
+	if id := c.successor.newest(); id != "" {
+		message.Header.Set("Concord-Successor", id)
+	}
 	if token != "" {
 		message.Header.Set("Authorization", "Bearer "+token)
 	}
@@ -120,6 +123,7 @@ func send(ctx context.Context, m *member, r request, token string) (*http.Respon
 	if err != nil {
 		return nil, broken(ctx, m, err, wasConnected.Load())
 	}
+	c.successor.note(response.Header.Get("Concord-Cluster"))
 	if response.StatusCode/100 != 2 {
 		body, err := readBody(ctx, m, response)
 		if err != nil {

@@ -10,6 +10,8 @@ package enum ClusterRestoreError: Error, Equatable, Sendable {
     case numberTooLarge(name: String, value: UInt64, raise: UInt64)
     /// The cluster clock exceeds the API's number range. No cluster runs that long, so the file is not genuine.
     case clockTooLarge(UInt64)
+    /// This machine's clock, in milliseconds since 1970, cannot be right.
+    case absurdTime(UInt64)
     case notEmpty(file: String)
     case storage(StorageError)
 }
@@ -20,18 +22,20 @@ package struct ClusterRestore: Sendable {
     package var member: MemberID
     package var name: String
     package var peerAddress: String
-    package var revisionRaise: UInt64
-    package var epochRaise: UInt64
+    /// Whether the new cluster succeeds its source. Otherwise it is a drill, which is related to no cluster.
+    package var takesOver: Bool
+    /// The time of the restore, since 1970.
+    package var wallMilliseconds: UInt64
+    /// The least distances from the source's revision and epoch.
+    package var revisionRaise: UInt64 = 0
+    package var epochRaise: UInt64 = 0
 
-    package init(
-        member: MemberID, name: String, peerAddress: String, revisionRaise: UInt64 = BackupLimits.revisionRaise,
-        epochRaise: UInt64 = BackupLimits.epochRaise
-    ) {
+    package init(member: MemberID, name: String, peerAddress: String, takesOver: Bool, wallMilliseconds: UInt64) {
         self.member = member
         self.name = name
         self.peerAddress = peerAddress
-        self.revisionRaise = revisionRaise
-        self.epochRaise = epochRaise
+        self.takesOver = takesOver
+        self.wallMilliseconds = wallMilliseconds
     }
 
     /// - Parameter content: must include the decoded state.
@@ -45,25 +49,34 @@ package struct ClusterRestore: Sendable {
             preconditionFailure("a restore requires the backup's decoded state")
         }
         return try make(
-            state, at: content.header.base.position, on: disk, ignoredFiles: ignoredFiles, segmentBytes: segmentBytes)
+            state, of: content.header.cluster, at: content.header.base.position, on: disk, ignoredFiles: ignoredFiles,
+            segmentBytes: segmentBytes)
     }
 
     /// - Parameter position: the position of the last entry applied to `state`.
     package func make(
-        _ state: consuming StateMachine, at position: LogPosition, on disk: some Disk, ignoredFiles: Set<String> = [],
+        _ state: consuming StateMachine, of source: ClusterID, at position: LogPosition, on disk: some Disk,
+        ignoredFiles: Set<String> = [],
         segmentBytes: Int = StorageLimits.segmentBytesDefault
     ) throws(ClusterRestoreError) -> BackupSummary {
         var state = state
-        let revision = try raised("revision", state.revision.rawValue, by: revisionRaise)
+        let isSuccessor = source.lineage.takeoverMilliseconds != nil
+        let revision = try RestoredCounter.revision.start(
+            above: state.revision.rawValue, isSuccessor: isSuccessor, raise: revisionRaise,
+            wallMilliseconds: wallMilliseconds)
         // The state's epoch is the term of the last applied entry, so both are raised to the same value.
-        let epoch = try raised("epoch", max(state.epoch.rawValue, position.term.rawValue), by: epochRaise)
+        let epoch = try RestoredCounter.epoch.start(
+            above: max(state.epoch.rawValue, position.term.rawValue), isSuccessor: false, raise: epochRaise,
+            wallMilliseconds: wallMilliseconds)
         let clock = max(position.clock, state.clock)
         guard clock < BackupLimits.numberMax else { throw .clockTooLarge(clock) }
         try checkEmpty(disk, ignoredFiles)
         let configuration = Configuration(members: [.init(id: member, name: name, peerAddress: peerAddress)])
         state.resetForNewCluster(
             revision: Revision(revision), epoch: Epoch(epoch), members: configuration.members.map(\.applied))
-        let cluster = Formation.clusterID(configuration)
+        let hash = Formation.clusterID(configuration)
+        let cluster =
+            takesOver ? ClusterID(source.lineage.successor(at: wallMilliseconds, hash: hash.rawValue).id) : hash
         let base = SnapshotMetadata(
             position: LogPosition(index: position.index, term: Term(epoch), clock: clock),
             configuration: configuration)
@@ -87,13 +100,6 @@ package struct ClusterRestore: Sendable {
         }
     }
 
-    private func raised(_ name: String, _ value: UInt64, by raise: UInt64) throws(ClusterRestoreError) -> UInt64 {
-        guard value < BackupLimits.numberMax, raise < BackupLimits.numberMax - value else {
-            throw .numberTooLarge(name: name, value: value, raise: raise)
-        }
-        return value + raise
-    }
-
     private func checkEmpty(_ disk: some Disk, _ ignoredFiles: Set<String>) throws(ClusterRestoreError) {
         var disk = disk
         let names: [String]
@@ -110,6 +116,9 @@ extension ClusterRestoreError: CustomStringConvertible {
                 + "raise it by less"
         case .clockTooLarge(let clock):
             "the cluster's clock is \(clock) ms, which is impossibly large: this is not a valid backup"
+        case .absurdTime(let milliseconds):
+            "this machine's clock is in about the year \(1970 + milliseconds / 31_556_952_000), and the new fencing "
+                + "tokens follow from it: set the clock"
         case .notEmpty(let file): "the directory is not empty: it holds \(file)"
         case .storage(let error): "\(error)"
         }

@@ -56,7 +56,8 @@ package struct HostAndPort: Hashable, Sendable, CustomStringConvertible {
 
     private static func looksLikeVersion6(_ host: ArraySlice<UInt8>, _ allowsZone: Bool) -> Bool {
         let address = allowsZone ? host.prefix { $0 != UInt8(ascii: "%") } : host
-        return address.contains(colon) && address.allSatisfy { $0.hexadecimalValue != nil || ":.".utf8.contains($0) }
+        return address.count { $0 == colon } >= 2
+            && address.allSatisfy { $0.hexadecimalValue != nil || ":.".utf8.contains($0) }
             && host[address.endIndex...].dropFirst().allSatisfy(isNameByte)
     }
 

@@ -162,6 +162,27 @@ package struct Endpoints: Sendable {
     /// Refuses a request that names another cluster. Lease ids, fencing tokens and revisions mean something else there.
     @inline(__always) private func checkCluster(_ request: HTTPRequest, _ localMember: LocalMember) throws(Problem) {
         if request.headers.mayContain("concord-cluster") { try checkClusterHeader(request, localMember) }
+        if request.headers.mayContain("concord-successor") { try checkSuccessorHeader(request, localMember) }
+    }
+
+    /// An agent adds its own header to that of its caller. The header proves nothing, so it stops only this request.
+    private func checkSuccessorHeader(_ request: HTTPRequest, _ localMember: LocalMember) throws(Problem) {
+        for text in request.headers.all("concord-successor") {
+            guard let named = HexadecimalText.number128(text) else {
+                throw Problem(.invalidRequest, "Concord-Successor must have the 32 hexadecimal digits of a cluster")
+            }
+            if let own = localMember.status.clusterNumber { try giveWay(own, to: named) }
+        }
+    }
+
+    /// Sends the caller on to its next member if it knows a cluster that has taken over from this one.
+    private func giveWay(_ own: UInt128, to named: UInt128) throws(Problem) {
+        guard ClusterLineage(named).succeeds(ClusterLineage(own)) else { return }
+        throw Problem(
+            .recovering,
+            "nothing happened: this is cluster \(HexadecimalText.text(own)), from which "
+                + "\(HexadecimalText.text(named)) has taken over; try a member of that one",
+            retryAfterMilliseconds: 100)
     }
 
     private func checkClusterHeader(_ request: HTTPRequest, _ localMember: LocalMember) throws(Problem) {
@@ -172,6 +193,7 @@ package struct Endpoints: Sendable {
         }
         guard let own = localMember.status.clusterNumber else { throw Problem.notFormed }
         guard named == own else {
+            try giveWay(own, to: named)
             throw Problem(
                 .otherCluster,
                 "this is cluster \(HexadecimalText.text(own)), not \(HexadecimalText.text(named)): it was rebuilt or "

@@ -1,8 +1,10 @@
+internal import ConcordAPI
 internal import ConcordAgentCore
 internal import ConcordBytes
 internal import ConcordGateway
 internal import ConcordHTTP
 internal import ConcordLinux
+internal import ConcordModel
 internal import Synchronization
 
 /// The agent's connections to the members. It carries out the steps of each `MemberOffer` on its caller's thread.
@@ -13,6 +15,8 @@ final class ClusterLink: Sendable {
     private let roster: Mutex<MemberRoster<MemberURL>>
     /// The id in the latest answer. After a restore elsewhere, the home member may come back with the old cluster.
     private let cluster = Mutex<[UInt8]?>(nil)
+    /// The newest cluster that has answered and has taken over from another. Its ancestors refuse every request.
+    private let successor = Mutex<ClusterLineage?>(nil)
     private let spares = Mutex<[MemberConnection]>([])
 
     init(_ members: [MemberURL], tls files: TLSFiles) throws(SystemError) {
@@ -85,7 +89,8 @@ final class ClusterLink: Sendable {
                 var response = ServiceResponse(status: 200, headers: [], body: [])
                 do throws(LinkFailure) {
                     connection = try connect(to: member, within: timeout)
-                    head = try connection.send(request, while: isWanted)
+                    head = try connection.send(shunningAncestors(request), while: isWanted)
+                    noteSuccessor(in: head)
                     if head.status >= 500 { response = try connection.whole(head, while: isWanted) }
                 } catch {
                     guard isAwaited() else { throw .abandoned }
@@ -102,6 +107,18 @@ final class ClusterLink: Sendable {
             }
         }
         throw .abandoned
+    }
+
+    private func shunningAncestors(_ request: MemberRequest) -> MemberRequest {
+        guard let known = successor.withLock({ $0 }) else { return request }
+        var request = request
+        request.add("Concord-Successor", HexadecimalText.text(known.id).utf8)
+        return request
+    }
+
+    private func noteSuccessor(in head: HTTPResponse) {
+        guard let id = head.headers.first("concord-cluster").flatMap(HexadecimalText.number128) else { return }
+        successor.withLock { $0 = ClusterLineage(id).newestSuccessor(after: $0) }
     }
 
     // MARK: Connections

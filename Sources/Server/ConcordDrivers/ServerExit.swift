@@ -5,7 +5,7 @@ package enum ServerExit: Int32, Sendable {
     case usage = 2
     /// The data directory failed verification.
     case damaged = 65
-    /// This member was removed from its cluster.
+    /// This member was removed from its cluster, or another cluster has taken over from that.
     case removed = 69
     /// An internal error or an unexpected system error occurred.
     case failed = 70

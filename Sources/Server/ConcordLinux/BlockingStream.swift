@@ -35,13 +35,13 @@ package struct BlockingStream: ~Copyable, Sendable {
     /// Connects and, given a context, completes a TLS handshake within the same timeout.
     package static func connect(
         to target: HostAndPort, at addresses: [SocketAddress]? = nil, tls context: TLSContext?,
-        timeoutMilliseconds: UInt64
+        options: TLSSession.ClientOptions = .init(), timeoutMilliseconds: UInt64
     ) throws(SystemError) -> BlockingStream {
         let addresses = if let addresses { addresses } else { try SocketAddress.resolve(target) }
         let deadline = SystemClock.monotonicMilliseconds() + timeoutMilliseconds
         var socket = try connect(to: target, at: addresses, timeoutMilliseconds: timeoutMilliseconds).takeSocket()
         guard let context else { return BlockingStream(socket) }
-        try socket.startTLS(context, host: target.host)
+        try socket.startTLS(context, host: target.host, options: options)
         let scratch = ScratchBuffer()
         while socket.isHandshaking {
             guard try socket.descriptor.waitReadable(milliseconds: left(until: deadline)) else {

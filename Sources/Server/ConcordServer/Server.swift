@@ -39,12 +39,12 @@ package enum Server {
             checkIgnoredSettings(configuration, log: log)
             try checkPermissions(in: configuration.dataDirectory)
             let lock = try lockedDirectory(configuration.dataDirectory, log: log)
-            guard !RollbackMark.exists(in: configuration.dataDirectory) else {
-                let reason = "the data directory is an older copy, as its file \(RollbackMark.fileName) says"
-                RollbackMark.report(reason, name: configuration.name, peerURL: nil, log: log)
-                return .configuration
+            if let mark = StopMark(in: configuration.dataDirectory) {
+                return mark.report(
+                    "\(mark.meaning), as its file \(mark.rawValue) says", name: configuration.name, log: log)
             }
             let components = try makeComponents(configuration, lock: lock, log: log)
+            TakeoverFile.prepare(components.peers, in: configuration.dataDirectory, log: log)
             checkDescriptorLimit(descriptorLimit, for: components, log: log)
             return try run(components, signals: signals)
         } catch {

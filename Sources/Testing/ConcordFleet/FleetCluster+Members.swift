@@ -29,8 +29,10 @@ extension FleetCluster {
     /// Loses all members, and restores the backup at the address of one of them.
     func restore(_ backup: Backup, at old: ScriptedMember) throws {
         let member = makeMember(old.name, like: old)
-        let restore = ClusterRestore(member: member.id, name: member.name, peerAddress: member.address)
-        _ = try restore.make(backup.state, at: backup.position, on: member.disk)
+        let restore = ClusterRestore(
+            member: member.id, name: member.name, peerAddress: member.address, takesOver: false,
+            wallMilliseconds: BackupLimits.wallClock.lowerBound + now)
+        _ = try restore.make(backup.state, of: ClusterID(1), at: backup.position, on: member.disk)
         let directory = try DataDirectory.open(member.disk, newMember: member.id, name: member.name)
         member.log.hardState = directory.recovered.hardState
         try member.restart(now: now) {

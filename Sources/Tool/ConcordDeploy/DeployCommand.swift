@@ -19,9 +19,14 @@ package enum DeployCommand {
     private static let discard = Switch("discard", help: "Delete the data.")
     private static let all = Switch("all", help: "Stop the whole cluster, and clear every member.")
     private static let survivor = Switch("survivor", help: "Restore from the member's cleared data.")
+    private static let takeOver = Switch(
+        "take-over", help: "Replace the old cluster, whose members then stop for good.")
+    private static let drill = Switch("drill", help: "Make a copy that stops no member of the old cluster.")
+    private static let leaseWait = OptionalFlag(
+        "lease-wait", .duration(), help: "How long a takeover waits for the old cluster's leases to end.")
     private static let raise = OptionalFlag(
         "raise", .integer(in: 1...9_999_999_999_999_999),
-        help: "Begin revisions and fencing tokens this far above those of the backup.")
+        help: "Begin revisions and fencing tokens at least this far above those of the backup.")
     private static let wait = Flag(
         "wait", environment: "CONCORD_DEPLOY_WAIT", .integer(in: 1...999_999, "SECONDS"), default: "120",
         help: "How long to wait for each member.")
@@ -66,7 +71,7 @@ package enum DeployCommand {
                 flags: [all, discard]),
             .init(
                 "restore", summary: "Makes a new cluster on one member, from a backup or from its cleared data.",
-                arguments: [name, backup], flags: [survivor, raise]),
+                arguments: [name, backup], flags: [survivor, takeOver, drill, leaseWait, raise]),
             .init("new-secret", summary: "Changes the cluster secret, with two rounds of restarts."),
             .init(
                 "back-up", summary: "Has a member copy a backup to a share every night.",
@@ -110,7 +115,13 @@ package enum DeployCommand {
             guard parsed[survivor] == (parsed[backup] == nil) else {
                 throw UsageError(command: "concord-deploy restore", .rule("give a backup's file, or --survivor"))
             }
-            return .restore(parsed[name], backup: parsed[backup], raise: parsed[raise].map { UInt64($0) })
+            guard parsed[takeOver] != parsed[drill] else {
+                throw UsageError(command: "concord-deploy restore", .rule("give either --take-over or --drill"))
+            }
+            var flags = [parsed[takeOver] ? "--take-over" : "--drill"]
+            if let wait = parsed[leaseWait] { flags += ["--lease-wait", "\(wait.wholeMilliseconds)ms"] }
+            if let raise = parsed[raise] { flags += ["--raise", "\(raise)"] }
+            return .restore(parsed[name], backup: parsed[backup], flags: flags)
         case "new-secret": return .newSecret
         case "back-up": return .backUp(parsed[name], target: parsed[target], recipient: parsed[recipient])
         default: preconditionFailure("a declared command has no implementation")

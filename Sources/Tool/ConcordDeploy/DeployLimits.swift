@@ -6,10 +6,6 @@ package enum DeployLimits {
     /// The first release that has that level.
     package static let floorRelease = "0.5.0"
 
-    /// How far a restore puts revisions and epochs above those that the lost cluster may have reached.
-    static let revisionRaise: UInt64 = 1_000_000_000_000
-    static let epochRaise: UInt64 = 1_000_000
-
     /// Settings, keys and reports take a few kilobytes, so a larger file is the wrong one.
     static let fileBytesMax = 1 << 20
     /// The file `installed` needs only each machine's last success, which this many later attempts would push out.

@@ -55,7 +55,7 @@ import Testing
         let server = try StandaloneServer("restored", in: scratch)
         let restored = try OfflineRun(
             [
-                "restore", "--from", "\(files.path)/backup", "--data", server.data, "--name", "restored",
+                "restore", "--drill", "--from", "\(files.path)/backup", "--data", server.data, "--name", "restored",
                 "--peer-listen", server.peerAddress,
             ], in: scratch)
         #expect(restored.code == .exited(code: 0) && restored.output.contains("restored 2 nodes"), "\(restored.output)")

@@ -49,7 +49,7 @@ import Testing
         let file = "\(scratch.path)/backup"
         try Descriptor.appending(file).writeAll(try source.client().backup())
         let server = try StandaloneServer("a", in: scratch)
-        let restore = ["restore", "--from", file, "--data", server.data, "--name", "a"]
+        let restore = ["restore", "--drill", "--from", file, "--data", server.data, "--name", "a"]
         #expect(try OfflineRun(restore, in: scratch).code == .exited(code: 0))
         let ports = [server.ports[1]] + (try freePorts(2))
         let list = ["--cluster", zip("abc", ports).map { "\($0)=127.0.0.1:\($1)" }.joined(separator: ",")]

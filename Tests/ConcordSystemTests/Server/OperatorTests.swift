@@ -117,7 +117,7 @@ import Testing
             concord token create report --role anonymous --ttl 30d >/dev/null 2>&1
             concord snapshot save backup >/dev/null; stop $!
 
-            concordd restore --from backup --data new --name a --peer-listen 10.0.0.1:7401 >said
+            concordd restore --drill --from backup --data new --name a --peer-listen 10.0.0.1:7401 >said
             grep -c unauthenticated said; grep '^  ' said
             printf %s $CONCORD_CLUSTER_SECRET >FILE; cp admin.token TOKEN
             $(sed -n 's/^Start it with: //p' said | sed 's| DIR| pki/members/a|') 2>new.log & ready new

@@ -27,7 +27,10 @@ import Testing
     private func expectRestored(_ source: String, in scratch: ScratchDirectory, named name: String) throws {
         let server = try StandaloneServer(name, in: scratch)
         let run = try OfflineRun(
-            ["restore", "--from", source, "--data", server.data, "--name", name, "--peer-listen", server.peerAddress],
+            [
+                "restore", "--drill", "--from", source, "--data", server.data, "--name", name, "--peer-listen",
+                server.peerAddress,
+            ],
             in: scratch)
         #expect(run.code == .exited(code: 0), "\(run.errorOutput)")
         try server.start()
@@ -50,7 +53,7 @@ import Testing
             ["--endpoints", url, "--timeout", "30s", "snapshot", "save", file, "--local"], on: transport)
         #expect(run.code == .success, "\(run.errorOutput)")
         let restored = try OfflineRun(
-            ["restore", "--from", cluster.dataPath(last), "--data", "\(file).x"], in: cluster.scratch)
+            ["restore", "--drill", "--from", cluster.dataPath(last), "--data", "\(file).x"], in: cluster.scratch)
         #expect(
             restored.code == .exited(code: 73) && restored.errorOutput.contains("is in use"), "\(restored.errorOutput)")
         try expectRestored(file, in: cluster.scratch, named: "by-snapshot")
@@ -65,7 +68,7 @@ import Testing
         try Descriptor.appending(file).writeAll(try server.client().backup())
         try server.stop()
         let piped = try ServerProcess(
-            ["restore", "--from", "-", "--data", "\(scratch.path)/piped"], in: scratch, name: "piped",
+            ["restore", "--drill", "--from", "-", "--data", "\(scratch.path)/piped"], in: scratch, name: "piped",
             through: "exec <'\(file)'")
         #expect(piped.exitCode() == .exited(code: 0))
         let member = try Directory(server.data).open("member", creating: false)
@@ -75,7 +78,8 @@ import Testing
             (server.data, Int32(65), "is damaged: member at offset"),
             ("\(scratch.path)/empty", 78, "is neither a backup"),
         ] {
-            let run = try OfflineRun(["restore", "--from", source, "--data", "\(scratch.path)/none"], in: scratch)
+            let run = try OfflineRun(
+                ["restore", "--drill", "--from", source, "--data", "\(scratch.path)/none"], in: scratch)
             #expect(run.code == .exited(code: code) && run.errorOutput.contains(complaint), "\(run.errorOutput)")
             #expect(throws: SystemError.self) { _ = try Directory("\(scratch.path)/none") }
         }

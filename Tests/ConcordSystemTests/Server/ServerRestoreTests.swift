@@ -44,11 +44,12 @@ import Testing
         let servers = try ["r0", "r1", "r2"].map { try StandaloneServer($0, in: scratch) }
         let restored = try OfflineRun(
             [
-                "restore", "--from", file, "--data", servers[0].data, "--name", "r0", "--peer-listen",
+                "restore", "--take-over", "--lease-wait", "0s", "--from", file, "--data", servers[0].data, "--name",
+                "r0", "--peer-listen",
                 servers[0].peerAddress,
             ], in: scratch)
         #expect(restored.code == .exited(code: 0), "\(restored.errorOutput)")
-        #expect(restored.output.contains("restored 200 nodes") && restored.output.contains("revision  10000000002"))
+        #expect(restored.output.contains("restored 200 nodes"))
         let verified = try OfflineRun(["verify", "--data", servers[0].data], in: scratch)
         #expect(verified.code == .exited(code: 0) && verified.output.hasSuffix("whole\n"), "\(verified.output)")
         try servers[0].start()
@@ -115,7 +116,7 @@ import Testing
             (["--from", good, "--data", target, "--peer-listen", "foo:7401"], 2, "is not an IP address"),
         ]
         for (arguments, code, sentence) in expected {
-            let run = try OfflineRun(["restore"] + arguments, in: scratch)
+            let run = try OfflineRun(["restore", "--drill"] + arguments, in: scratch)
             #expect(run.code == .exited(code: code), "\(arguments): \(run.errorOutput)")
             #expect(run.errorOutput.contains(sentence), "\(arguments): \(run.errorOutput)")
             #expect(!FileManager.default.fileExists(atPath: target), "\(arguments)")
@@ -145,11 +146,12 @@ import Testing
         let target = "\(scratch.path)/target"
         // Limit files to at most 2 MiB, which is too small for the 4 MB snapshot.
         let process = try ServerProcess(
-            ["restore", "--from", file, "--data", target], in: scratch, name: "restore", through: "ulimit -f 2048")
+            ["restore", "--drill", "--from", file, "--data", target], in: scratch, name: "restore",
+            through: "ulimit -f 2048")
         #expect(process.exitCode() == .exited(code: 74))
         #expect(try process.log().contains("Nothing is left in \(target)"))
         #expect(try Directory(target).list() == [])
-        let again = try OfflineRun(["restore", "--from", file, "--data", target], in: scratch)
+        let again = try OfflineRun(["restore", "--drill", "--from", file, "--data", target], in: scratch)
         #expect(again.code == .exited(code: 0), "\(again.errorOutput)")
     }
 }

@@ -27,7 +27,7 @@ import Testing
         let secret = "\(scratch.path)/secret"
         try Descriptor.appending(secret).writeAll(Array("a secret of sixteen bytes or more".utf8))
         let restored = try OfflineRun(
-            ["restore", "--from", file, "--data", "\(scratch.path)/new", "--name", "first"]
+            ["restore", "--drill", "--from", file, "--data", "\(scratch.path)/new", "--name", "first"]
                 + flags.map { $0.replacingOccurrences(of: "PEER", with: "\(ports[1])") }, in: scratch)
         #expect(restored.code == .exited(code: 0), "\(restored.errorOutput)")
         let start = "Start it with: concordd "
@@ -58,7 +58,7 @@ import Testing
         let file = try backup(in: scratch)
         let data = "\(scratch.path)/it's new"
         let restored = try OfflineRun(
-            ["restore", "--from", file, "--data", data, "--peer-listen", "127.0.0.1:7400"],
+            ["restore", "--drill", "--from", file, "--data", data, "--peer-listen", "127.0.0.1:7400"],
             in: scratch)
         #expect(restored.code == .exited(code: 0), "\(restored.errorOutput)")
         #expect(
@@ -67,7 +67,8 @@ import Testing
             "\(restored.output)")
         let named = try OfflineRun(
             [
-                "restore", "--from", file, "--data", "\(scratch.path)/named", "--peer-listen", "10.0.0.1:7401",
+                "restore", "--drill", "--from", file, "--data", "\(scratch.path)/named", "--peer-listen",
+                "10.0.0.1:7401",
                 "--advertise-peer", "db1.example:7401",
             ], in: scratch)
         #expect(named.code == .exited(code: 0), "\(named.errorOutput)")
@@ -79,7 +80,7 @@ import Testing
         let scratch = try ScratchDirectory()
         let file = try backup(in: scratch)
         let target = "\(scratch.path)/new"
-        let arguments = ["restore", "--from", file, "--data", target]
+        let arguments = ["restore", "--drill", "--from", file, "--data", target]
         #expect(try OfflineRun(arguments, in: scratch).code == .exited(code: 0))
         // Restore writes the member file last, so deleting it simulates a late crash. Keeping only a temporary snapshot
         // file simulates an early one.
@@ -117,7 +118,7 @@ import Testing
         let server = try StandaloneServer("new", in: scratch)
         _ = try Directory.create("\(server.data)/lost+found")
         _ = try Directory(server.data).open("lock", creating: true)
-        let arguments = ["restore", "--from", file, "--data", server.data, "--name", "new"]
+        let arguments = ["restore", "--drill", "--from", file, "--data", server.data, "--name", "new"]
         // Limit files to at most 1 KiB so that the restore fails. Its clean-up must keep lost+found.
         let failing = try ServerProcess(arguments, in: scratch, name: "failing", through: "ulimit -f 1")
         #expect(failing.exitCode() == .exited(code: 74))

@@ -23,7 +23,8 @@ def check_a_restore(members: Members) -> None:
         member.process.kill()
 
     restored = new_member("restored", 7500)
-    run(PROGRAMS / "concordd", "restore", "--from", "backup", "--data", restored.name, "--name", restored.name,
+    run(PROGRAMS / "concordd", "restore", "--drill",
+        "--from", "backup", "--data", restored.name, "--name", restored.name,
         "--peer-listen", restored.peer)
     new = Caller(restored.start())
     equal(new.holder("timed"), timed, "the holder right after the restore")

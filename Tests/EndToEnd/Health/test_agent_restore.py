@@ -64,7 +64,8 @@ def restore(machine: Machine, members: Sequence[Member]) -> None:
         member.process.kill()
     first = members[0]
     shutil.rmtree(first.name)
-    run(PROGRAMS / "concordd", "restore", "--from", "backup", "--data", first.name, "--name", first.name,
+    run(PROGRAMS / "concordd", "restore", "--drill",
+        "--from", "backup", "--data", first.name, "--name", first.name,
         "--advertise-peer", first.peer)
     listed = first.flags.index("--cluster")
     del first.flags[listed:listed + 2]

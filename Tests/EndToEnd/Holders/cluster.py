@@ -32,7 +32,8 @@ class Member(launcher.Member):
         self.start()
 
     def restore(self, source, *flags):
-        run(f'{self.programs}/concordd', 'restore', '--from', source, '--data', self.name, '--name', self.name, *flags)
+        run(f'{self.programs}/concordd', 'restore', '--take-over', '--lease-wait', '0s',
+            '--from', source, '--data', self.name, '--name', self.name, *flags)
         self.start()
 
     def take(self, path, ttl='10m', headers=None):

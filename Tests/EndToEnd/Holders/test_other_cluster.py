@@ -203,7 +203,9 @@ class Restored(Linked):
         self.restore()
         self.link.heal()
         self.assertEqual((publisher.wait(), publisher.out), (0, '1\n'))
-        self.assertEqual(self.member.call('POST', '/v1/topics/orders', 'next')['revision'], 10**12 + 2)
+        restored = self.member.get('/v1/status')['revision']
+        self.assertEqual(self.member.call('POST', '/v1/topics/orders', 'next')['revision'], restored + 1)
+        self.assertEqual(len(self.member.get('/v1/topics/orders')['messages']), 2)
 
     def test_topic_follow_delivers_the_restored_messages_and_stops_at_the_gap(self):
         follower = self.follow()

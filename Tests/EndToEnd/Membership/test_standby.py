@@ -1,4 +1,4 @@
-"""An agent that has followed a restore to the standby stays there when the old cluster returns."""
+"""An agent that has followed a restore to the standby stays there when the old cluster returns, even from a drill."""
 import contextlib
 import shutil
 import time
@@ -29,7 +29,7 @@ def main() -> None:
         member.process.kill()
     standby.stop()
     shutil.move("d", "d.old")
-    run(PROGRAMS / "concordd", "restore", "--from", "d.old", "--data", "d", "--name", "d",
+    run(PROGRAMS / "concordd", "restore", "--drill", "--from", "d.old", "--data", "d", "--name", "d",
         "--advertise-peer", standby.peer)
     standby.flags = []
     standby.start().put("/site", "new")

@@ -117,7 +117,8 @@ def join(members):
 def restore(members):
     concord("snapshot", "save", "backup")
     member = new_member("e")
-    run("concordd", "restore", "--from", "backup", "--data", "e", "--name", "e", "--peer-listen", member.peer)
+    run("concordd", "restore", "--drill",
+        "--from", "backup", "--data", "e", "--name", "e", "--peer-listen", member.peer)
     member.start()
     statuses = [status(member, "/v1/kv/app", token) for token in [None, "admin.token"]]
     check(statuses == [401, 200], f"the restored cluster answers {statuses}")

@@ -104,9 +104,11 @@ struct RequestExecutor: Sendable {
     }
 
     /// Sends one attempt through the transport.
+    /// - Parameter asksAncestors: whether a member of a superseded cluster may answer, as it must to be diagnosed.
     func send(
-        _ request: TransportRequest, to endpoint: ConcordEndpoint, timeout: Duration
+        _ request: TransportRequest, to endpoint: ConcordEndpoint, timeout: Duration, asksAncestors: Bool = false
     ) async throws(TransportFailure) -> TransportReply {
+        let request = asksAncestors ? request : known.shunningAncestors(request)
         let reply = try await transport.send(request, to: endpoint, timeout: timeout)
         known.note(reply)
         return reply
@@ -140,7 +142,8 @@ struct RequestExecutor: Sendable {
         var left = options.timeout
         while true {
             do {
-                return try await send(request, to: endpoint, timeout: min(options.attemptTimeout, left))
+                return try await send(
+                    request, to: endpoint, timeout: min(options.attemptTimeout, left), asksAncestors: true)
             } catch {
                 left = deadline - environment.now()
                 guard error == .stillResolving(endpoint), left > .zero else { throw error }

@@ -19,7 +19,8 @@ final class LineStream: Sendable {
         download = Task.detached {
             do throws(TransportFailure) {
                 let reply = try await executor.transport.download(
-                    request, to: endpoint, patience: .milliseconds(ClientLimits.watchSilenceMilliseconds)
+                    executor.known.shunningAncestors(request), to: endpoint,
+                    patience: .milliseconds(ClientLimits.watchSilenceMilliseconds)
                 ) { part in
                     switch part {
                     case .bytes(let bytes): return lines.append(bytes, mayBlock: executor.environment.usesThreads)

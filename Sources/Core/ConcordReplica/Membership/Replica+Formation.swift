@@ -1,3 +1,4 @@
+import ConcordModel
 import ConcordRaft
 import ConcordState
 import ConcordStorage
@@ -81,7 +82,7 @@ extension Replica {
             return
         }
         recordNonMemberContact(of: sender)
-        guard Formation.clusterID(configuration) == cluster else { return }
+        guard cluster.lineage.fits(hash: Formation.clusterID(configuration).rawValue) else { return }
         // A joining member is dialled only by a cluster that has added it, so it accepts the first such message.
         if configuration.member(record.id) != nil || start.joins {
             form(cluster, configuration)

@@ -17,6 +17,8 @@ package enum HandshakeFailure: Error, Equatable, Sendable {
     case secondRun
     case wrongSecret
     case otherCluster(theirs: ClusterID, own: ClusterID)
+    /// The dialer looks only for other clusters of its family, and the peer belongs to none.
+    case noRelative
     /// The peer rejected the handshake for the given reason.
     case refused(HandshakeRefusal)
     /// This member uses TLS and the peer does not.
@@ -70,6 +72,12 @@ package struct Handshake: Sendable {
     private(set) var claimedIdentity: PeerIdentity?
     /// Set by the owner, after the hello, to refuse the peer once it has proved who it is.
     var isSecondRun = false
+    /// Sent to a peer that claims to belong to an ancestor.
+    package var notice: TakeoverNotice?
+    /// Makes a dialer give up before its proof, unless the peer claims to belong to an ancestor or a successor. A member
+    /// that has no cluster yet would otherwise take this one for its own.
+    package var seeksRelatives = false
+    private var hasSeenNotice = false
 
     /// - Parameters:
     ///   - previousSecret: a second secret that an acceptor accepts. It answers with the one that the dialer used.
@@ -125,12 +133,17 @@ package struct Handshake: Sendable {
             guard payload.count == 1, let refusal = HandshakeRefusal(rawValue: payload[0]) else { throw .malformed }
             throw .refused(refusal)
         }
+        if kind == .notice {
+            try checkNotice(payload)
+            return nil
+        }
         switch stage {
         case .awaitingHello:
             guard kind == .hello else { throw .malformed }
             let hello = try checkedHello(payload)
             claimedIdentity = hello.identity
             stage = .awaitingProof(hello, theirBytes: payload)
+            try greetRelative(hello.identity.clusterID, output: &output)
             switch role {
             case .acceptor:
                 declareExpectedCluster(to: hello.identity)
@@ -156,6 +169,26 @@ package struct Handshake: Sendable {
         case .finished:
             throw .malformed
         }
+    }
+
+    private func greetRelative(_ theirs: ClusterID?, output: inout ByteQueue) throws(HandshakeFailure) {
+        guard let theirs, let cluster = own.identity.clusterID, cluster.succeeds(theirs) || theirs.succeeds(cluster)
+        else {
+            if seeksRelatives { throw .noRelative }
+            return
+        }
+        if let notice, cluster.succeeds(theirs) { PeerFrame.append(.notice, to: &output, notice.encode) }
+    }
+
+    /// A notice that proves nothing is ignored, since the proofs may still succeed.
+    private mutating func checkNotice(_ payload: [UInt8]) throws(HandshakeFailure) {
+        guard !exchange(&hasSeenNotice, with: true), let notice = try? TakeoverNotice(decoding: payload) else {
+            throw .malformed
+        }
+        guard let cluster = own.identity.clusterID, notice.cluster.succeeds(cluster),
+            notice.proves(secret) || previousSecret.map(notice.proves) == true
+        else { return }
+        throw .otherCluster(theirs: notice.cluster, own: cluster)
     }
 
     private func checkedHello(_ payload: [UInt8]) throws(HandshakeFailure) -> PeerHello {
@@ -207,7 +240,7 @@ extension HandshakeFailure {
         case .otherVersion, .levelTooLow: .otherVersion
         case .ownID, .secondRun: .ownID
         case .wrongSecret: .wrongSecret
-        case .otherCluster, .refused, .notTLS, .tls: nil
+        case .otherCluster, .noRelative, .refused, .notTLS, .tls: nil
         }
     }
 
@@ -220,7 +253,8 @@ extension HandshakeFailure {
         case .ownID: "own_id"
         case .secondRun: "second_run"
         case .wrongSecret: "wrong_secret"
-        case .otherCluster: "other_cluster"
+        case .otherCluster(let theirs, let own) where own.succeeds(theirs): "ancestor"
+        case .otherCluster, .noRelative: "other_cluster"
         case .notTLS: "no_tls"
         case .tls: "tls"
         case .refused(let refusal): "refused_\(refusal)"
@@ -258,6 +292,12 @@ extension HandshakeFailure {
                 + "copied; give each member its own address and its own data directory"
         case .wrongSecret, .refused(.wrongSecret):
             "the two sides have different cluster secrets: start every member with the same --cluster-secret-file"
+        case .noRelative: "another program or cluster has the address of a member of the old cluster"
+        case .otherCluster(let theirs, let own) where own.succeeds(theirs):
+            "the peer belongs to cluster \(theirs), from which this one has taken over: it stops by itself from "
+                + "release 0.6.0 on; if it runs an older one, stop it at once"
+        case .otherCluster(let theirs, let own) where theirs.succeeds(own):
+            "the peer belongs to cluster \(theirs), which has taken over from \(own)"
         case .otherCluster(let theirs, let own):
             "the peer belongs to cluster \(theirs), this member to \(own): stop the one that is in the wrong "
                 + "cluster, then mount its proper data directory or let it join with an empty one"

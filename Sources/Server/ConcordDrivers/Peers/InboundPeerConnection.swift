@@ -41,6 +41,7 @@ final class InboundPeerConnection {
             previousSecret: credentials.previousSecret,
             nonce: SystemRandom.bytes(count: PeerHello.nonceBytes), expectedCluster: credentials.expectedCluster,
             output: &output)
+        handshake.notice = credentials.notice
         try PeerSockets.tune(socket)
         try poller.loop.watch(socket.number, token: token.rawValue, interest: .readable)
         tls = credentials.tls

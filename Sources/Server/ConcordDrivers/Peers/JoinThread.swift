@@ -298,18 +298,7 @@ package final class JoinThread: Sendable {
             if let token = request.token { head += "Authorization: Bearer \(token)\r\n" }
             for (name, value) in headers { head += "\(name): \(value)\r\n" }
             head += "Content-Length: \(body.count)\r\n\r\n"
-            try stream.sendAll([UInt8](head.utf8) + body, deadline: deadline)
-            let scratch = ScratchBuffer()
-            var (input, parser) = (ByteQueue(), HTTPResponseParser(limits: HTTPLimits(bodyBytesMax: 1 << 20)))
-            while true {
-                let isOpen = try stream.receive(into: &input, scratch: scratch, deadline: deadline)
-                switch isOpen ? parser.parse(&input) : parser.endOfInput() {
-                case .response(let response): return response
-                case .failed(let failure): throw SystemError(operation: "read the answer", text: failure.detail)
-                case .needMore:
-                    guard isOpen else { throw SystemError(operation: "read the answer", text: "it was cut short") }
-                }
-            }
+            return try stream.response(to: [UInt8](head.utf8) + body, deadline: deadline)
         }
     }
 }

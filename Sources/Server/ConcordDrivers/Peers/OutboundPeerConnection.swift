@@ -17,6 +17,7 @@ final class OutboundPeerConnection {
     /// The deadline for connecting, and then for the handshake.
     private(set) var deadline: UInt64
     private(set) var establishedAt: UInt64 = 0
+    var seeksRelatives = false
     private let dialledAt: UInt64
     private var handshake: Handshake?
     private var input = ByteQueue()
@@ -82,6 +83,8 @@ final class OutboundPeerConnection {
                 role: .dialer, identity: credentials.identity, secret: credentials.secret,
                 nonce: SystemRandom.bytes(count: PeerHello.nonceBytes), expectedCluster: credentials.expectedCluster,
                 output: &output)
+            handshake?.notice = credentials.notice
+            handshake?.seeksRelatives = seeksRelatives
             return flush(now: now)
         case .handshaking:
             return continueHandshake(scratch: scratch, now: now) ?? flush(now: now)
@@ -208,6 +211,8 @@ package struct PeerCredentials {
     /// The only cluster this member may join if it has none yet; `nil` allows any.
     package var expectedCluster: ClusterID?
     package var tls: ServerTLS.Port?
+    /// For ancestors that have a secret which this member no longer has.
+    package var notice: TakeoverNotice?
 
     package init(identity: PeerIdentity, secret: [UInt8], previousSecret: [UInt8]?, expectedCluster: ClusterID?) {
         self.identity = identity

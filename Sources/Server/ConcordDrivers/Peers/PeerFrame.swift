@@ -6,6 +6,7 @@ package struct PeerFrame: Equatable, Sendable {
         case hello = 1
         case proof = 2
         case refusal = 3
+        case notice = 4
         case message = 16
         case piece = 17
     }

@@ -15,6 +15,8 @@ final class PeerLink {
     var isResolving = false
     /// Whether the link is dialled only once, to tell an outdated run of a member that it must halt.
     var isDismissal = false
+    /// Whether the address is not a member's, but was one in the cluster from which this one has taken over.
+    var isAncestral = false
     /// Whether to dial with the previous cluster secret, because the peer has refused the current one.
     var usesPreviousSecret = false
     /// Whether the next attempt goes without TLS, because it is optional and the peer does not speak it.
@@ -63,6 +65,13 @@ final class PeerLink {
         failuresCount += 1
         nextDial = now + backoff / 2 + random.below(backoff / 2 + 1)
         backoff = min(backoff * 2, ServerLimits.redialMillisecondsMax)
+    }
+
+    /// Such an address usually stays dead, but an old member that returns must learn of the takeover within seconds.
+    func planAncestralRedial(now: UInt64) {
+        outbound = nil
+        failuresCount += 1
+        nextDial = now + ServerLimits.ancestralRedialMilliseconds
     }
 
     /// Schedules a redial without backoff, for example after a long-lived connection closes.

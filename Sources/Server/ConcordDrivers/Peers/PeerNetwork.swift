@@ -12,6 +12,8 @@ package final class PeerNetwork {
         case message(from: MemberID, PeerMessage)
         case sending(MemberID)
         case lost(MemberID)
+        /// A peer has proved that this cluster has taken over from this member's.
+        case superseded(by: ClusterID)
     }
 
     /// Events for the replica. The event loop drains them every turn.
@@ -20,6 +22,8 @@ package final class PeerNetwork {
     package var handshakes = HandshakeQueue()
     /// The members that nothing waits for.
     package var observers: Set<MemberID> = []
+    /// The peer addresses of the cluster from which this one has taken over. `setTargets` adds them.
+    package var ancestralAddresses: [String] = []
 
     private let poller: Poller
     private let log: Logger
@@ -49,11 +53,16 @@ package final class PeerNetwork {
     package func setTargets(_ addresses: [String], now: UInt64) {
         var kept: [PeerLink] = []
         // A member that replaces another at the same address finds that address in older configurations.
-        for address in addresses where address != credentials.identity.peerAddress {
-            if let link = links.first(where: { $0.address == address && !$0.isDismissal }) {
+        let ancestral = ancestralAddresses.filter { !addresses.contains($0) }
+        for address in addresses + ancestral where address != credentials.identity.peerAddress {
+            let isAncestral = ancestral.contains(address)
+            if let link = links.first(where: {
+                $0.address == address && !$0.isDismissal && $0.isAncestral == isAncestral
+            }) {
                 kept.append(link)
             } else if let target = HostAndPort(address) {
                 let link = PeerLink(target: target, address: address)
+                link.isAncestral = isAncestral
                 link.nextDial = now
                 kept.append(link)
             } else {
@@ -123,6 +132,10 @@ package final class PeerNetwork {
                     link.nextDial = now
                 case .failure(let error):
                     link.didResolve([])
+                    if link.isAncestral {
+                        link.planAncestralRedial(now: now)
+                        continue
+                    }
                     complain(link.address, "peer_unreachable", "\(error)", now: now)
                     link.planRedial(now: now, random: &random)
                 }
@@ -140,6 +153,7 @@ package final class PeerNetwork {
         }
         do throws(SystemError) {
             let outbound = try openOutbound(to: address, for: link, now: now)
+            outbound.seeksRelatives = link.isAncestral
             link.outbound = outbound
             linkByToken[outbound.token.rawValue] = link
         } catch {
@@ -205,6 +219,7 @@ package final class PeerNetwork {
     func finish(_ link: PeerLink, _ end: PeerDisconnectReason, now: UInt64) {
         let outbound = link.outbound
         closeOutbound(of: link)
+        if case .handshake(let failure) = end { noteSuccessor(in: failure) }
         if link.isDismissal { return links.removeAll { $0 === link } }
         if end == .handshake(.refused(.ownID)) { troubles.noteRefusal(now: now) }
         if end == .handshake(.refused(.wrongSecret)), credentials.previousSecret != nil {
@@ -214,6 +229,10 @@ package final class PeerNetwork {
         }
         link.usesPlaintext = end == .handshake(.notTLS) && credentials.tls?.isRequired == false
         if link.usesPlaintext { return link.redialAtOnce(now: now) }
+        if link.isAncestral {
+            if case .handshake(.otherCluster) = end { report(link, end, nil, now: now) }
+            return link.planAncestralRedial(now: now)
+        }
         let wasLongLived = outbound?.identity != nil && now >= (outbound?.establishedAt ?? now) + 1000
         report(link, end, outbound?.identity, now: now)
         if link.probe != nil, resolveProbe(link, end, now: now) { return }
@@ -318,6 +337,7 @@ package final class PeerNetwork {
         unauthenticated.removeAll { $0 === connection }
         switch end {
         case .handshake(let failure):
+            noteSuccessor(in: failure)
             if failure == .secondRun, let peer = connection.claimedIdentity { refused(secondRun: peer, now: now) }
             complain(
                 "accepted", StaticString("peer_refused"), failure.advice, reason: failure.name,

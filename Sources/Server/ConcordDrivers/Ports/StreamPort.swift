@@ -81,6 +81,9 @@ package final class StreamPort: Port {
     }
 
     /// The admin socket stays open to the end, because an operator may need it most during a shutdown.
+    /// Leaves new clients in the kernel's backlog, or takes them again.
+    package func hold(_ isHeld: Bool) { if isHeld { listener.pause() } else { listener.resume(now: gateway.now) } }
+
     package func stopListening() { if !isAdmin { listener.close() } }
 
     // MARK: Accepting

@@ -14,6 +14,9 @@ enum RestoreCommand {
         var directory: String
         var name: String
         var peerAddress: String
+        var takesOver: Bool
+        /// `nil` leaves it to the leases in the source.
+        var leaseWait: Duration?
         var revisionRaise: UInt64
         var epochRaise: UInt64
         var start: RestoredStart
@@ -24,13 +27,16 @@ enum RestoreCommand {
         SignalSource.ignoreFileSizeLimit()
         do throws(OfflineFailure) {
             // Read the whole source first, so that a corrupt backup leaves no directory behind.
-            let (state, position) =
+            let source =
                 isDirectory(options.file)
                 ? try StoppedDirectory.content(of: options.file) : try read(options.file)
             let lock = try lockedDirectory(options.directory)
             let id = MemberID(SystemRandom.uint128())
-            let security = RestoredSecurity(state)
-            let summary = try make(state, position, id, options)
+            let security = RestoredSecurity(source.state)
+            let old = options.takesOver ? OldCluster(source) : nil
+            if let old { try old.awaitEnd(for: options.leaseWait ?? old.leaseWait) }
+            let summary = try make(source, id, options)
+            if let old { try record(old, in: options.directory) }
             withExtendedLifetime(lock) { report(summary, id, options, security) }
             return .success
         } catch {
@@ -49,7 +55,7 @@ enum RestoreCommand {
     /// The file name that selects standard input, for backups that the service account has no permission to open.
     private static let standardInput = "-"
 
-    private static func read(_ path: String) throws(OfflineFailure) -> (state: StateMachine, position: LogPosition) {
+    private static func read(_ path: String) throws(OfflineFailure) -> RestoreSource {
         let file = try reading { () throws(SystemError) in
             path == standardInput ? StandardDescriptor.takeInput() : try Descriptor.reading(path)
         }
@@ -65,7 +71,7 @@ enum RestoreCommand {
             if let fault { throw fault }
             var content = try (consume reader).finish()
             guard let state = content.state.take() else { preconditionFailure("a backup was read without its state") }
-            return (state, content.header.base.position)
+            return RestoreSource(cluster: content.header.cluster, state: state, position: content.header.base.position)
         } catch {
             throw OfflineFailure(exit: .damaged, message: "\(name) \(error). Nothing was created")
         }
@@ -114,11 +120,13 @@ enum RestoreCommand {
     }
 
     private static func make(
-        _ state: consuming StateMachine, _ position: LogPosition, _ id: MemberID, _ options: Options
+        _ source: consuming RestoreSource, _ id: MemberID, _ options: Options
     ) throws(OfflineFailure) -> BackupSummary {
-        let restoration = ClusterRestore(
-            member: id, name: options.name, peerAddress: options.peerAddress, revisionRaise: options.revisionRaise,
-            epochRaise: options.epochRaise)
+        var restoration = ClusterRestore(
+            member: id, name: options.name, peerAddress: options.peerAddress, takesOver: options.takesOver,
+            wallMilliseconds: SystemClock.wallMilliseconds())
+        restoration.revisionRaise = options.revisionRaise
+        restoration.epochRaise = options.epochRaise
         let disk: FileDisk
         do throws(DiskError) {
             disk = try FileDisk(path: options.directory)
@@ -126,13 +134,23 @@ enum RestoreCommand {
             throw OfflineFailure(exit: .storageFailed, message: "\(error)")
         }
         do throws(ClusterRestoreError) {
-            return try restoration.make(state, at: position, on: disk, ignoredFiles: InterruptedRestore.ignoredFiles)
+            return try restoration.make(
+                source.state, of: source.cluster, at: source.position, on: disk,
+                ignoredFiles: InterruptedRestore.ignoredFiles)
         } catch {
             // Another process has added files since the emptiness check. They must not be deleted.
             if case .notEmpty = error { throw OfflineFailure(exit: .configuration, message: "\(error)") }
             let left = clear(options.directory)
             let exit: ServerExit = if case .storage = error { .storageFailed } else { .configuration }
             throw OfflineFailure(exit: exit, message: "\(error)\(left)")
+        }
+    }
+
+    private static func record(_ old: OldCluster, in path: String) throws(OfflineFailure) {
+        do throws(SystemError) {
+            try TakeoverFile(addresses: old.peerAddresses).write(in: path)
+        } catch {
+            throw OfflineFailure(exit: .storageFailed, message: "\(error)\(clear(path))")
         }
     }
 

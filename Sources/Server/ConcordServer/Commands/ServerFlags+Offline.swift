@@ -1,4 +1,3 @@
-internal import ConcordBackup
 internal import ConcordCommandLine
 internal import ConcordLinux
 internal import ConcordText
@@ -14,13 +13,18 @@ extension ServerFlags {
     static let newName = Flag(
         "name", environment: "CONCORD_NAME", memberName, default: "concord",
         help: "the new member's name; kept in the data directory")
-    static let raiseRevision = Flag(
-        "raise", .integer(in: 1...(1 << 52)), default: "\(BackupLimits.revisionRaise)",
-        help: "how far to advance the revision; must exceed the old cluster's writes since the backup, so that no "
-            + "revision or fencing token is reused")
-    static let raiseEpoch = Flag(
-        "raise-epoch", .integer(in: 1...(1 << 52)), default: "\(BackupLimits.epochRaise)",
-        help: "how far to advance the epoch (Raft's term); must exceed the old cluster's elections since the backup")
+    static let takeOver = Switch("take-over", help: "replace the old cluster, whose members then stop for good")
+    static let drill = Switch("drill", help: "make a copy that stops no member, and turns no client away")
+    static let leaseWait = OptionalFlag(
+        "lease-wait", .duration(),
+        help: "how long a takeover waits for the old cluster's leases to end; by default the longest TTL in the "
+            + "backup that is at most 3m, and at least 15s")
+    static let raiseRevision = OptionalFlag(
+        "raise", .integer(in: 1...(1 << 52)),
+        help: "begin revisions and fencing tokens at least this far above the backup's; needed only if the old "
+            + "cluster's were raised after the backup, by this flag or by an import")
+    static let raiseEpoch = OptionalFlag(
+        "raise-epoch", .integer(in: 1...(1 << 52)), help: "the same for the epoch (Raft's term)")
     static let dumpLog = Switch(
         "dump-log",
         help: "print the log entries to standard output as JSON lines, and the report to standard error")
@@ -31,23 +35,24 @@ extension ServerFlags {
         discussion: """
             The new cluster has one member, with a new id. Start it with 'concordd serve --data DIR', then let others \
             join it. It contains all client data, and still deduplicates retries of requests made before the backup. \
-            Its revision and epoch are far above those of the backup, and it has no earlier history.
+            Its revision and epoch follow from the clock, and are above those of the old cluster and of earlier \
+            restores. It has no earlier history.
 
             If the old cluster has lost its majority and no backup is recent enough, pass a surviving member's data \
             directory to --from. It may lack the latest acknowledged writes and include some unacknowledged ones. If \
             several survive, choose the one with the highest epoch at the log's end, then the highest index; 'concordd \
             verify' shows both.
 
-            DIR must be empty or missing. Stop the old cluster first: any writes it still acknowledges will be missing \
-            from the new one.
+            DIR must be empty or missing. Give either --take-over or --drill. A takeover is refused while the old \
+            cluster answers with a quorum. Old members that return later stop as soon as they meet the new cluster.
             """,
-        flags: [from, data, newName, peerListen, advertisePeer, raiseRevision, raiseEpoch],
+        flags: [from, takeOver, drill, leaseWait, data, newName, peerListen, advertisePeer, raiseRevision, raiseEpoch],
         examples: [
-            .init("restore --from monday.snapshot --data /var/lib/concord", "a cluster of one on this machine"),
+            .init("restore --drill --from monday.snapshot --data ./drill", "a copy on this machine"),
             .init(
-                "restore --from monday.snapshot --data /var/lib/concord --name a --advertise-peer 10.0.0.1:7401",
+                "restore --take-over --from monday.snapshot --data ./a --name a --advertise-peer 10.0.0.1:7401",
                 "member a, which others will reach at 10.0.0.1:7401"),
-            .init("restore --from ./old/a --data ./a --name a", "restore from the last surviving member"),
+            .init("restore --take-over --from ./old/a --data ./a --name a", "restore from the last surviving member"),
         ])
 
     static let verify = CommandDeclaration(
@@ -69,6 +74,13 @@ extension ServerFlags {
         ])
 
     static func restoreOptions(from arguments: ParsedArguments) throws(UsageError) -> RestoreCommand.Options {
+        guard arguments[takeOver] != arguments[drill] else {
+            throw UsageError(
+                command: "concordd restore",
+                .rule(
+                    "give either --take-over, which replaces the old cluster for good, or --drill, which leaves it alone"
+                ))
+        }
         let listen = arguments[peerListen]
         let address = arguments[advertisePeer] ?? listen
         guard arguments[advertisePeer] != nil || !isWildcard(listen.host) && listen.port > 0 else {
@@ -90,7 +102,9 @@ extension ServerFlags {
             listen: listen, advertised: arguments[advertisePeer], name: arguments[newName], data: arguments[data])
         return RestoreCommand.Options(
             file: arguments[from], directory: arguments[data], name: arguments[newName], peerAddress: "\(address)",
-            revisionRaise: UInt64(arguments[raiseRevision]), epochRaise: UInt64(arguments[raiseEpoch]), start: start)
+            takesOver: arguments[takeOver], leaseWait: arguments[leaseWait],
+            revisionRaise: UInt64(arguments[raiseRevision] ?? 0), epochRaise: UInt64(arguments[raiseEpoch] ?? 0),
+            start: start)
     }
 
     static func verifyOptions(from arguments: ParsedArguments) -> VerifyCommand.Options {

@@ -11,6 +11,14 @@ struct OfflineFailure: Error {
     var message: String
 }
 
+/// What a backup or a stopped member's directory holds.
+struct RestoreSource {
+    var cluster: ClusterID
+    var state: StateMachine
+    /// The position of the last entry that was applied to `state`.
+    var position: LogPosition
+}
+
 /// The data directory of a stopped member.
 enum StoppedDirectory {
     /// Locks the directory so that no member can start while it is being read. Returns `nil` if there is no lock file,
@@ -34,7 +42,7 @@ enum StoppedDirectory {
 
     /// Returns the state at the end of the log. Entries after the last snapshot are included because they may have been
     /// acknowledged.
-    static func content(of path: String) throws(OfflineFailure) -> (state: StateMachine, position: LogPosition) {
+    static func content(of path: String) throws(OfflineFailure) -> RestoreSource {
         let lock = try lock(path)
         guard lock != nil || (try? Directory(path).list().contains("member")) == true else {
             throw OfflineFailure(
@@ -55,10 +63,10 @@ enum StoppedDirectory {
                     "\(path) is damaged: \(damage.file) at offset \(damage.offset): \(damage.what). "
                     + "Nothing was created")
         }
-        guard let content = check.content else {
+        guard let content = check.content, let cluster = check.inspection.record?.clusterID else {
             throw OfflineFailure(
                 exit: .damaged, message: "\(path) holds no member that ever belonged to a cluster. Nothing was created")
         }
-        return content
+        return RestoreSource(cluster: cluster, state: content.state, position: content.position)
     }
 }

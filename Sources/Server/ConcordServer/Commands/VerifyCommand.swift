@@ -32,9 +32,9 @@ enum VerifyCommand {
             let check = try DirectoryCheck(disk)
             if options.dumpsLog { LogDump.print(check) }
             report(check, options)
-            if RollbackMark.exists(in: options.directory) {
-                StandardStream.error.write(
-                    "concordd verify: this directory was rolled back: it lacks writes, and its member will not start\n")
+            if let mark = StopMark(in: options.directory) {
+                let fact = mark == .rolledBack ? "this directory was rolled back: it lacks writes" : mark.meaning
+                StandardStream.error.write("concordd verify: \(fact), and its member will not start\n")
             }
             return check.isDamaged ? .damaged : .success
         } catch {

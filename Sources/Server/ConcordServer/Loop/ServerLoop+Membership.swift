@@ -209,12 +209,29 @@ extension ServerLoop {
         let reason = "the data directory is an older copy, as after reverting a machine: \(finding)"
         let replica = replica
         let other = replica.state.members.members.first { $0.id != replica.record.id.rawValue && $0.info != nil }
-        RollbackMark.report(reason, name: replica.record.name, peerURL: other?.info?.clientURL, log: log)
-        do throws(SystemError) {
-            try RollbackMark.write(reason, in: dataDirectory)
-        } catch {
-            log.error("storage_failed", [("reason", "\(error); do not start this member on this directory again")])
-        }
-        exit = .configuration
+        exit = StopMark.rolledBack.report(reason, name: replica.record.name, peerURL: other?.info?.clientURL, log: log)
+        StopMark.rolledBack.write(reason, in: dataDirectory, log: log)
+    }
+
+    // MARK: Takeovers
+
+    /// Lets clients wait until each peer has been tried, since one of them may belong to a successor.
+    func holdClientsForFirstAttempts() {
+        guard replica.record.clusterID != nil, !peers.hasTriedAll else { return }
+        clientsHeldUntil = now + ServerLimits.firstAttemptsMilliseconds
+        for port in ingress.streamPorts { port.hold(true) }
+    }
+
+    func releaseClientsAfterFirstAttempts() {
+        guard exit == nil, now >= clientsHeldUntil || peers.hasTriedAll else { return }
+        clientsHeldUntil = .max
+        for port in ingress.streamPorts { port.hold(false) }
+    }
+
+    func halt(supersededBy successor: ClusterID) {
+        guard exit == nil else { return }
+        let reason = "cluster \(successor) has taken over from this member's"
+        exit = StopMark.superseded.report(reason, name: replica.record.name, log: log)
+        StopMark.superseded.write(reason, in: dataDirectory, log: log)
     }
 }

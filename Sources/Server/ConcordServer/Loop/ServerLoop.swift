@@ -54,6 +54,8 @@ final class ServerLoop: MemberOwner {
     /// A reason for dropping a client can quote the client, which must not crowd out the member's own warnings.
     var dropThrottle = LogThrottle(intervalMilliseconds: 10_000)
     var exit: ServerExit?
+    /// `.max` unless clients wait for the first attempts at the peers.
+    var clientsHeldUntil = UInt64.max
     private var wasReady = false
     /// The leader in the latest line of the log.
     var loggedLeader: MemberID?
@@ -129,6 +131,7 @@ final class ServerLoop: MemberOwner {
         follow(targets: replica.targets)
         member.beginTurn(now: now, wallMilliseconds: SystemClock.wallMilliseconds())
         member.endTurn(self)
+        holdClientsForFirstAttempts()
         _ = turns.takeWork(threadNanoseconds: SystemClock.threadTimeNanoseconds())
         while exit == nil {
             try turn()
@@ -150,6 +153,7 @@ final class ServerLoop: MemberOwner {
         takeTimers()
         var intake = takeInput(isNew: polls, start: start)
         takePeerEvents()
+        if clientsHeldUntil != .max { releaseClientsAfterFirstAttempts() }
         intake.endedAt = SystemClock.monotonicNanoseconds() / 1_000_000
         member.endTurn(self, after: intake)
         if member.shutdown.hasEnded { finishShutdown() }
@@ -171,7 +175,7 @@ final class ServerLoop: MemberOwner {
 
     private var nextDeadline: UInt64 {
         guard backlogs == peers.backlogs else { return 0 }
-        let deadline = min(member.nextDeadline, peers.nextDeadline, ingress.nextDeadline)
+        let deadline = min(member.nextDeadline, peers.nextDeadline, ingress.nextDeadline, clientsHeldUntil)
         return min(deadline, peerListener.resumesAt ?? .max, checkChanges.nextDeadline, faults.nextDeadline)
     }
 
@@ -279,6 +283,7 @@ final class ServerLoop: MemberOwner {
             case .message(let sender, let message): member.receive(message, from: sender)
             case .sending(let peer): member.step(.peerSending(peer))
             case .lost(let peer): member.step(.peerLost(peer))
+            case .superseded(let successor): halt(supersededBy: successor)
             }
         }
     }

@@ -24,7 +24,7 @@ extension HTTPScenario {
         try ask(pick(request(id: 0), request(removing: 0)), .invalid("32 hexadecimal digits"))
         let names = ([filler(64), "azAZ09-_."], [filler(65), "", "@", "[", "`", "{", "/", ":"])
         try probe(names.0, names.1, .invalid("1 to 64 letters")) { request(name: $0) }
-        let valid = ["azAZ09-_.:65535", "[::]:1", "[afAF09:.]:10", filler(255) + ":1"]
+        let valid = ["azAZ09-_.:65535", "[::]:1", "[afAF09::.]:10", filler(255) + ":1"]
         let invalid = ["m", "m:", ":1", "m:0", "m:01", "m:65536", "m:1x", "m/:1", "[:]:1", "[::g]:1", "[::1:1"]
         try probe(valid, invalid + [filler(256) + ":1"], .invalid("HOST:PORT")) { request(peer: $0) }
     }

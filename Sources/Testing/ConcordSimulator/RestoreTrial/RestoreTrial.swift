@@ -110,10 +110,15 @@ package final class RestoreTrial {
         let machine = anyMachine()
         try wipe(machine)
         let place = Self.machines[machine]
+        let id = random.next()
         _ = try ClusterRestore(
-            member: MemberID(UInt128(random.next())), name: place.name, peerAddress: place.peerAddress
+            member: MemberID(UInt128(id)), name: place.name, peerAddress: place.peerAddress,
+            takesOver: id.isMultiple(of: 2),
+            wallMilliseconds: BackupLimits.wallClock.lowerBound + UInt64(acknowledged.count)
         )
-        .make(saved.state, at: saved.position, on: disks[machine], segmentBytes: RestoreTrialProcess.segmentBytes)
+        .make(
+            saved.state, of: old ?? ClusterID(1), at: saved.position, on: disks[machine],
+            segmentBytes: RestoreTrialProcess.segmentBytes)
         restored = try record(on: machine)?.clusterID
         note(machine, "is restored as \(text(restored))")
         try require(acknowledged[restored] == nil, "a restore reuses the id of another cluster")

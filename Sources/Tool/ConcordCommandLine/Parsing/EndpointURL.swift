@@ -23,5 +23,6 @@ package struct EndpointURL: Hashable, Sendable, CustomStringConvertible {
         return nil
     }
 
+    package var host: String { address.host }
     package var description: String { "\(scheme)://\(address)" }
 }

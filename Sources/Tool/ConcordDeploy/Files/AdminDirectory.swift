@@ -19,7 +19,7 @@ package struct AdminDirectory: Sendable {
     static func isRead(_ file: String) -> Bool {
         let known = [
             "cluster.secret", "previous.secret", "admin.token", "join.token", "backup.token", "backup.machine",
-            "restored", "installed",
+            "installed",
         ]
         return known.contains(file) || file.hasPrefix("pki/members/") || isEdited(file)
     }

@@ -44,24 +44,12 @@ extension DeployPlan {
 
     // MARK: Restoring
 
-    private var earlierRestores: RestoreReport {
-        RestoreReport(String(decoding: facts.directory.files["restored"] ?? [], as: UTF8.self))
-    }
-
     private func position(_ question: DeployQuestion) throws(DeployStop) -> StoredPosition? {
         try known(facts.positions[question], question)
     }
 
-    mutating func restore(_ name: String, backup: String?, raise: UInt64?) throws(DeployStop) {
-        var flags = ["--raise", "\(raise ?? DeployLimits.revisionRaise)"]
-        if let backup {
-            guard let own = try position(.backup(backup)) else { throw .refused("\(backup) cannot be restored") }
-            // A backup at revision 2, after a restore that began at 10¹² + 2, is raised by 2 × 10¹².
-            func gap(_ own: UInt64, _ earlier: UInt64?) -> UInt64 { max(own, earlier ?? 0) - own }
-            let revisions = raise ?? gap(own.revision, earlierRestores.highestRevision) + DeployLimits.revisionRaise
-            let epochs = gap(own.epoch, earlierRestores.highestEpoch) + DeployLimits.epochRaise
-            flags = ["--raise", "\(revisions)", "--raise-epoch", "\(epochs)"]
-        }
+    mutating func restore(_ name: String, backup: String?, flags: [String]) throws(DeployStop) {
+        if let backup, try position(.backup(backup)) == nil { throw .refused("\(backup) cannot be restored") }
         for member in names where try reachable(member)?.hasData == true {
             throw .refused("\(member) still has its data: run 'concord-deploy clear --all' first")
         }
@@ -85,21 +73,17 @@ extension DeployPlan {
                 (theirs.epoch, theirs.index) > (own.epoch, own.index)
             else { continue }
             throw .refused(
-                "\(other) has later writes than \(name): run 'concord-deploy restore \(other) --survivor'. To give "
-                    + "them up instead, remove the link /var/lib/concord.old on \(other)")
+                "\(other) has later writes than \(name): restore from \(other) instead. To give "
+                    + "them up, remove the link /var/lib/concord.old on \(other)")
         }
     }
 
     mutating func recordRestore(_ name: String, report text: String) throws(DeployStop) {
         let report = RestoreReport(text)
-        guard let id = report.cluster, let revision = report.revision else {
-            throw .refused("the restore has not named its cluster and revision:\n\(text)")
+        guard let id = report.cluster else {
+            throw .refused("the restore has not named its cluster:\n\(text)")
         }
-        let earlier = earlierRestores
-        let history = earlier.highestRevision.map {
-            "earlier revision \($0)\nearlier epoch \(earlier.highestEpoch ?? 0)\n"
-        }
-        write("restored", Array((text + (history ?? "")).utf8))
+        write("restored", Array(text.utf8))
 
         var installed = try machine(name).settings(of: name)
         for variable in ["CONCORD_CLUSTER", "CONCORD_JOIN", "CONCORD_JOIN_TOKEN_FILE"] { installed[variable] = nil }
@@ -129,11 +113,5 @@ extension DeployPlan {
         }
         try writeEndpoints()
         steps.append(.say(text.split(separator: "\n").prefix(5).joined(separator: "\n")))
-        guard let last = earlier.highestRevision, revision < last + DeployLimits.revisionRaise else { return }
-        steps.append(
-            .warn(
-                "fencing tokens may repeat, because an earlier restore began at \(last). Before 'start', run "
-                    + "'concord-deploy clear --all', and restore again with --raise \(last + DeployLimits.revisionRaise)"
-            ))
     }
 }

@@ -13,8 +13,8 @@ package enum DeployStage: Equatable, Sendable {
     case remove(String)
     case clear(String, discards: Bool)
     case clearAll(discards: Bool)
-    /// Without a backup, the member's cleared data is restored.
-    case restore(String, backup: String?, raise: UInt64?)
+    /// Without a backup, the member's cleared data is restored. The flags are for `concordd restore`.
+    case restore(String, backup: String?, flags: [String])
     case newSecret
     case backUp(String, target: String, recipient: String?)
 

@@ -1,5 +1,6 @@
 import ConcordAPI
 import ConcordClient
+import ConcordModel
 
 /// Asks every member that it can reach for its findings, and tries a linearizable read there.
 struct Examination: Sendable {
@@ -28,8 +29,9 @@ struct Examination: Sendable {
         }
         // A member that is cut off takes the others for dead. One with a leader is believed, and the leader knows most.
         let answers = visits.compactMap { visit in visit.known.map { (visit: visit, status: $0) } }
-        let ready = answers.filter(\.status.ready)
-        guard let best = ready.first(where: { $0.status.role == "leader" }) ?? ready.first ?? answers.first else {
+        let current = answers.filter { one in !answers.contains { $0.status.succeeds(one.status) } }
+        let ready = current.filter(\.status.ready)
+        guard let best = ready.first(where: { $0.status.role == "leader" }) ?? ready.first ?? current.first else {
             return nil
         }
         guard var report = try best.visit.document?.get() else { return nil }
@@ -47,9 +49,12 @@ struct Examination: Sendable {
             report.findings += findings
         }
         if let other = answers.first(where: { $0.status.clusterID ?? best.status.clusterID != best.status.clusterID }) {
-            let text =
-                "\(other.visit.endpoint) belongs to another cluster than \(best.visit.endpoint). They share no data."
-            let advice = "Correct the endpoints, or stop that member and let it --join with an empty directory."
+            let isAncestor = best.status.succeeds(other.status)
+            let relation = isAncestor ? "an old cluster, which was replaced by that of" : "another cluster than"
+            let text = "\(other.visit.endpoint) belongs to \(relation) \(best.visit.endpoint). They share no data."
+            let advice =
+                (isAncestor ? "Stop that member at once," : "Correct the endpoints, or stop that member")
+                + " and let it --join with an empty directory."
             report.findings.insert(
                 DoctorFinding("other_cluster", .error, subject: other.status.name, text, advice: advice), at: 0)
         }
@@ -164,5 +169,13 @@ extension DoctorDocument {
             DoctorFinding(
                 "read_fails", .error, subject: name, "A linearizable read fails at \(name): \(reason).",
                 advice: "Ask again if it has just started. Otherwise check its load, and its link to the leader."))
+    }
+}
+
+extension StatusDocument {
+    fileprivate func succeeds(_ other: Self) -> Bool { lineage.succeeds(other.lineage) }
+
+    private var lineage: ClusterLineage {
+        ClusterLineage(clusterID.flatMap { HexadecimalText.number128(ArraySlice($0.utf8)) } ?? 0)
     }
 }

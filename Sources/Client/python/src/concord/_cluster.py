@@ -101,6 +101,8 @@ class Cluster:
         # A turn counts through the endpoints, and with each round through the addresses of their names.
         self.turn = 0
         self.id: str | None = None
+        # The newest cluster that has answered and has taken over from another. Its ancestors refuse this client.
+        self._successor = ""
         self.is_out = False
         self.writers: list[_Writer] = []
         self._calls = asyncio.Semaphore(limits.CALLS_MAX)
@@ -140,13 +142,19 @@ class Cluster:
     async def ask(self, connection: Connection, pool: Pool, request: Request, timeout: float, writer: str = "") -> None:
         """Sends one attempt, and returns at the body of a success. Otherwise raises Retry, OSError or the refusal."""
         token = self.settings.token.current()
-        await connection.ask(_encode(request, pool, timeout, token, writer))
+        await connection.ask(_encode(request, pool, timeout, token, writer, self._successor))
+        self._note_successor(cluster_of(connection) or "")
         if 200 <= connection.status < 300:
             return
         body = await connection.read_all()
         if connection.status == 401 and self.settings.token.current(rereads=True) != token:
             raise Retry(ConcordError("unauthenticated", "the access token has been replaced", status=401))
         raise _refusal(request, connection.status, body)
+
+    def _note_successor(self, cluster: str) -> None:
+        """Such an id has 12 digits of its family, a mark, and then its time."""
+        if cluster[12:18] == "5ecce5" and (cluster[:12] != self._successor[:12] or cluster > self._successor):
+            self._successor = cluster
 
     def note_answer(self, turn: int, connection: Connection) -> None:
         self.turn = turn
@@ -328,13 +336,14 @@ class _Call(Generic[T]):
                     pool.close()
 
 
-def _encode(request: Request, pool: Pool, timeout: float, token: str | None, writer: str) -> bytes:
+def _encode(request: Request, pool: Pool, timeout: float, token: str | None, writer: str, successor: str) -> bytes:
     target, body = request.encoded
     headers = {
         "Host": authority(pool.endpoint.host, pool.endpoint.port),
         "Content-Length": None if request.method == "GET" else str(len(body)),
         "Authorization": token and f"Bearer {token}",
         "Concord-Cluster": request.cluster,
+        "Concord-Successor": successor,
         "Concord-Client": writer,
         **request.headers,
     }

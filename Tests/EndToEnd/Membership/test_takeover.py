@@ -1,0 +1,213 @@
+"""A cluster that takes over stops its ancestors, and nobody returns to one. A drill harms nobody."""
+import contextlib
+import os
+import shutil
+import signal
+import sys
+import time
+from pathlib import Path
+from typing import Any
+
+from launcher import (
+    ENVIRONMENT,
+    PROGRAMS,
+    ROOT,
+    Member,
+    Process,
+    check,
+    client_settings,
+    equal,
+    form_secure,
+    run,
+    start_all,
+    trusting,
+    typed,
+    until,
+    urls,
+)
+
+SUPERSEDED = 69
+
+
+def secret(name: str, flag: str = "--cluster-secret-file") -> list[str]:
+    if not Path(name).exists():
+        Path(name).touch(0o600)
+        Path(name).write_text(os.urandom(32).hex())
+    return [flag, name]
+
+
+def old_cluster() -> list[Member]:
+    members = form_secure([Member(name, flags=secret("first")) for name in "abc"])
+    members[0].put("/site", "old")
+    members[0].concord("snapshot", "save", "backup")
+    return members
+
+
+def restore_words(member: Member, *flags: str, source: str = "backup") -> list[object]:
+    return [PROGRAMS / "concordd", "restore", *flags, "--from", source, "--data", member.name, "--name", member.name,
+            "--peer-listen", member.peer]
+
+
+def restored(name: str, purpose: str = "--take-over", port: int | None = None, source: str = "backup") -> Member:
+    member = Member(name, port=port, flags=secret("first")).with_certificate()
+    member.token = Path("admin.token").read_text().strip()
+    run(*restore_words(member, purpose, "--lease-wait", "0s", source=source))
+    return member
+
+
+def kill(members: list[Member]) -> None:
+    for member in members:
+        member.process.kill()
+
+
+def stop_for_good(members: list[Member], seconds: float = 5) -> None:
+    deadline = time.monotonic() + seconds
+    for member in members:
+        equal(member.process.wait(max(deadline - time.monotonic(), 0)), SUPERSEDED, f"the exit of {member.name}")
+        check("has taken over" in member.events("cluster_superseded")[0]["reason"], "the reason is not given")
+
+
+def token(member: Member) -> int:
+    return int(member.concord("lock", "/job", "--", "printenv", "CONCORD_FENCING_TOKEN"))
+
+
+def a_takeover_needs_a_purpose_and_waits_for_the_old_cluster() -> None:
+    old, new = old_cluster(), Member("d")
+    check("--take-over" in run(*restore_words(new), code=2), "a restore has a default")
+    check("still has a quorum" in run(*restore_words(new, "--take-over"), code=73), "the old quorum is ignored")
+    kill(old[:2])
+    until(lambda: not old[2].is_ready(), "the survivor has no quorum")
+    began = time.monotonic()
+    run(*restore_words(new, "--take-over"))
+    check(time.monotonic() - began >= 15, "a lease that the backup lacks may still last")
+
+
+def old_members_that_start_serve_nothing() -> None:
+    old = old_cluster()
+    kill(old)
+    # Only the old members know where to dial.
+    new = restored("d", port=old[0].port)
+    Path("d/takeover").unlink()
+    new.start().put("/site", "new")
+    # Their attempts at the successor hang, while they have a quorum.
+    new.process.signal(signal.SIGSTOP)
+    for member in old[1:]:
+        member.launch()
+    until(lambda: all(member.events("ready") for member in old[1:]), "the old members have a leader")
+    with contextlib.closing(old[1].connect(trusting())) as connection:
+        connection.timeout = 0.2
+        with contextlib.suppress(OSError):
+            connection.request("GET", "/livez")
+            check(not connection.getresponse(), "an old member serves before it has tried its peers")
+    new.process.signal(signal.SIGCONT)
+    stop_for_good(old[1:])
+    new.stop()
+    stop_for_good([member.launch() for member in old[1:]], 30)
+
+
+def running_members_stop_when_the_link_returns() -> None:
+    old = old_cluster()
+    kill(old)
+    new = restored("d").start()
+    # The successor's secret is rotated twice before the old site returns.
+    for flags in [secret("second") + secret("first", "--previous-cluster-secret-file"), secret("third")]:
+        new.stop()
+        new.flags = flags
+        new.start()
+    new.process.signal(signal.SIGSTOP)
+    start_all(old)
+    new.process.signal(signal.SIGCONT)
+    stop_for_good(old)
+    joiner = Member("e", flags=[*secret("third"), "--join", new.url, "--join-token-file", "admin.token"])
+    joiner.token = new.token
+    equal(joiner.with_certificate().start().value("/site"), b"old", "what a member that joins the successor reads")
+
+
+def of_two_successors_the_later_wins() -> None:
+    old = old_cluster()
+    tokens = [token(old[0])]
+    kill(old)
+    first = restored("d", port=old[0].port).start()
+    tokens.append(token(first))
+    first.stop()
+    second = restored("e").start()
+    tokens.append(token(second))
+    stop_for_good([first.launch()], 10)
+    # The way back: the old cluster's data is chosen after all.
+    second.stop()
+    shutil.move("b", "b.old")
+    back = restored("b", port=old[1].port, source="b.old").start()
+    tokens.append(token(back))
+    stop_for_good([second.launch()], 10)
+    equal(sorted(set(tokens)), tokens, "the fencing tokens in their order")
+
+
+def a_drill_or_a_stranger_stops_nobody() -> None:
+    old = old_cluster()
+    kill(old)
+    stranger = restored("e")
+    stranger.flags = secret("guess")
+    stranger.start()
+    drill = restored("d", "--drill", port=old[0].port).start()
+    start_all(old[1:])
+    until(lambda: old[1].events("peer_refused", reason="other_cluster") and
+          old[1].events("peer_refused", reason="wrong_secret"), "an old member meets both", 60)
+    old[1].put("/site", "still old")
+    check(drill.is_ready(), "the drill has stopped")
+
+
+CLIENT = """
+import concord, time
+with concord.Client() as client:
+    while True:
+        try:
+            print(client.put("/written", "by the library").revision, flush=True)
+        except concord.ConcordError:
+            pass
+        time.sleep(0.1)
+"""
+
+
+def clients_never_return_while_the_link_is_cut() -> None:
+    old = old_cluster()
+    kill(old)
+    new = restored("d")
+    # Without the old secret, the two sites never learn of each other.
+    new.flags = secret("other")
+    new.start().put("/site", "new")
+    agent = Member("agent")
+    agent.token = new.token
+    agent.process = Process("agent", [
+        PROGRAMS / "concordd", "agent", "--members", urls([*old, new]), "--name", "web", "--id", "web",
+        "--address", agent.host, "--listen", f"{agent.host}:{agent.port}", "--tls-ca", "pki/ca.crt",
+        "--token-file", "admin.token", "--consul-listen", "off", "--dns-listen", "off"])
+    settings = ENVIRONMENT | client_settings([*old, new]) | {"PYTHONPATH": str(ROOT / "Sources/Client/python/src")}
+    library = Process("library", [sys.executable, "-B", "-c", CLIENT], settings)
+    watch = Process("watch", [PROGRAMS / "concord", "watch", "/site"], settings)
+
+    def site() -> Any:
+        with contextlib.suppress(OSError):
+            return agent.ask("GET", "/v1/kv/site?raw&timeout=1s").body
+
+    until(lambda: site() == b"new" and library.out, "the agent and the library use the successor")
+    until(lambda: new.put("/site", "new") and "new" in watch.out, "the command watches the successor")
+    start_all(old)
+    report = typed([old[0], new], "doctor").stdout
+    check(f"{old[0].url} belongs to an old cluster" in report, f"the doctor says: {report}")
+    new.stop()
+    for _ in range(8):
+        old[0].put("/site", "ancient")
+        check(site() not in (b"old", b"ancient"), "the agent has gone back")
+        time.sleep(0.5)
+    equal(old[0].ask("GET", "/v1/kv/written").status, 404, "what the library has written to the old cluster")
+    check("ancient" not in watch.out and "old" not in watch.out, f"the command has gone back: {watch.out}")
+    written = library.out
+    new.start().put("/site", "newer")
+    until(lambda: site() == b"newer" and library.out != written and "newer" in watch.out, "all carry on")
+
+
+CASES = [
+    a_takeover_needs_a_purpose_and_waits_for_the_old_cluster, old_members_that_start_serve_nothing,
+    running_members_stop_when_the_link_returns, of_two_successors_the_later_wins, a_drill_or_a_stranger_stops_nobody,
+    clients_never_return_while_the_link_is_cut,
+]

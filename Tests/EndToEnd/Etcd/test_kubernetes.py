@@ -141,7 +141,7 @@ def tls(server: Server) -> None:
     identity = "pki/clients/kubernetes/client"
     if server is Concord:
         admin = members[0].require_tokens()
-        rights = "etcd:write:/registry/,etcd:write:compact_rev_key,leases:write"
+        rights = "etcd:write:/registry/,etcd:write:compact_rev_key,leases:write,cluster:write"
         admin.concord("role", "set", "kubernetes", "--allow", rights)
         admin.concord("token", "create", "kubernetes", "--role", "kubernetes", "--certificate", "kubernetes")
         for certificate, key, allowed in [(identity, "/registry/a", True), (identity, "/a", False),
@@ -181,7 +181,7 @@ def kubeadm(server: Server) -> None:
         return
     members = form([server(name).with_certificate() for name in "abc"])
     admin = members[0].require_tokens()
-    roles = {"kubernetes": "etcd:write:/registry/,etcd:write:compact_rev_key", "backup": "backups:read",
+    roles = {"kubernetes": "etcd:write:/registry/,etcd:write:compact_rev_key,cluster:write", "backup": "backups:read",
              "health": "etcd:read:health", "scraper": "cluster:read"}
     for name, rights in roles.items():
         concord("tls", "client", "pki", name)

@@ -173,6 +173,7 @@ import Testing
         ("rotate a token", .access(.rotateToken(id: [0x74], digest: digest, overlapMilliseconds: 258))),
         ("revoke a token", .access(.revokeToken([0x74]))),
         ("expire tokens", .access(.expire)),
+        ("observe the time", .access(.observeTime(milliseconds: 258, isFinal: true))),
     ]
 
     private static let zooKeeper: [(name: String, value: ConcordModel.Operation)] = {

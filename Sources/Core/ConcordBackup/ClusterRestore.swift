@@ -74,6 +74,7 @@ package struct ClusterRestore: Sendable {
         let configuration = Configuration(members: [.init(id: member, name: name, peerAddress: peerAddress)])
         state.resetForNewCluster(
             revision: Revision(revision), epoch: Epoch(epoch), members: configuration.members.map(\.applied))
+        state.resumeTokens(atWallTime: wallMilliseconds)
         let hash = Formation.clusterID(configuration)
         let cluster =
             takesOver ? ClusterID(source.lineage.successor(at: wallMilliseconds, hash: hash.rawValue).id) : hash

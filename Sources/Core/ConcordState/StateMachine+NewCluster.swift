@@ -35,4 +35,9 @@ extension StateMachine {
         settleReserve(since: reserve, by: nil)
         membership.resetForNewCluster(members)
     }
+
+    /// Refuses the tokens that have expired since the backup, and leaves the others only the time that they still have.
+    package mutating func resumeTokens(atWallTime milliseconds: UInt64) {
+        accessTable.resume(atWallTime: milliseconds, clock: clock)
+    }
 }

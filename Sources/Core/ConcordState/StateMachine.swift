@@ -282,7 +282,7 @@ extension StateMachine {
         case .pathGuard(let pathGuard):
             return .outcome(try perform(pathGuard, wallMilliseconds: command.wallMilliseconds))
         case .topic(let topic): return .outcome(try perform(topic, change))
-        case .access(let change): return .outcome(try perform(change))
+        case .access(let change): return .outcome(try perform(change, wallMilliseconds: command.wallMilliseconds))
         case .transaction, .zooKeeper, .etcd, .consul, .undo:
             let outcome = try judgingNetEffect(of: command.operation) { state throws(RefusalError) in
                 try state.perform(compound: command, isAnswered: isAnswered)

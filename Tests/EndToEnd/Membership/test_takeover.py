@@ -156,6 +156,26 @@ def a_drill_or_a_stranger_stops_nobody() -> None:
     check(drill.is_ready(), "the drill has stopped")
 
 
+def an_expired_token_returns_neither_by_a_restore_nor_by_an_outage() -> None:
+    old = old_cluster()
+    headers = {}
+    for name, ttl in [("brief", "6s"), ("lasting", "1h")]:
+        old[0].concord("token", "create", name, "--role", "admin", "--ttl", ttl, "--out", f"{name}.token")
+        headers[name] = {"Authorization": "Bearer " + Path(f"{name}.token").read_text().strip()}
+
+    def statuses(member: Member) -> list[int]:
+        return [member.ask("GET", "/v1/kv/site", headers=header).status for header in headers.values()]
+
+    # The leader dates an expiry when the next report of a clock comes.
+    time.sleep(1.5)
+    old[0].concord("snapshot", "save", "later")
+    kill(old)
+    time.sleep(10)
+    equal(statuses(restored("d", "--drill", source="later").start()), [401, 200], "the tokens after a restore")
+    start_all(old)
+    until(lambda: statuses(old[0]) == [401, 200], "the token ends after the outage", 3)
+
+
 CLIENT = """
 import concord, time
 with concord.Client() as client:
@@ -209,5 +229,5 @@ def clients_never_return_while_the_link_is_cut() -> None:
 CASES = [
     a_takeover_needs_a_purpose_and_waits_for_the_old_cluster, old_members_that_start_serve_nothing,
     running_members_stop_when_the_link_returns, of_two_successors_the_later_wins, a_drill_or_a_stranger_stops_nobody,
-    clients_never_return_while_the_link_is_cut,
+    an_expired_token_returns_neither_by_a_restore_nor_by_an_outage, clients_never_return_while_the_link_is_cut,
 ]

@@ -24,6 +24,12 @@ package enum AccessLimits {
     /// While an expiry is pending, an idle leader logs the cluster clock this often. A cluster that restarts resumes
     /// from the last logged time, so this bounds the lifetime that a token regains.
     package static let clockRecordMilliseconds: UInt64 = 60_000
+    /// The feature level from which tokens also end by the wall clock.
+    package static let wallEndsFeatureLevel: UInt16 = 7
+    /// Clocks that differ by no more than this agree. An end by the wall clock is later by as much, so it is never early.
+    package static let clockToleranceMilliseconds: UInt64 = 5000
+    /// The latest time that is told, in about the year 10000.
+    package static let wallMillisecondsMax: UInt64 = 1 << 48
     /// The number of tokens or roles on a page, which keeps the largest page below 4 MiB.
     package static let pageMax = 100
 }

@@ -13,6 +13,7 @@ extension AccessOperation {
         case .rotateToken: 69
         case .revokeToken: 70
         case .expire: 71
+        case .observeTime: 72
         }
     }
 
@@ -37,6 +38,9 @@ extension AccessOperation {
             writer.write(digest: digest)
             writer.write(overlap, max: AccessLimits.ttlMillisecondsMax)
         case .expire: break
+        case .observeTime(let milliseconds, let isFinal):
+            writer.write(milliseconds, max: AccessLimits.wallMillisecondsMax)
+            writer.write(isFinal)
         }
     }
 
@@ -61,6 +65,10 @@ extension AccessOperation {
                 overlapMilliseconds: try reader.readUInt64(max: AccessLimits.ttlMillisecondsMax))
         case 70: self = .revokeToken(try reader.readName())
         case 71: self = .expire
+        case 72:
+            self = .observeTime(
+                milliseconds: try reader.readUInt64(max: AccessLimits.wallMillisecondsMax),
+                isFinal: try reader.readBool())
         default: throw .invalid
         }
     }
@@ -126,8 +134,8 @@ extension AccessToken {
         }
         writer.write(roles: roles)
         writer.write(requestsPerSecond)
-        writer.write(optional: expiresAt, max: .max)
-        writer.write(optional: previousExpiresAt, max: .max)
+        writer.write(expiry: expiresAt, wallEnd)
+        writer.write(expiry: previousExpiresAt, previousWallEnd)
         if previousExpiresAt != nil { writer.write(digest: previousDigest) }
     }
 
@@ -141,8 +149,11 @@ extension AccessToken {
         }
         roles = try reader.readRoles()
         requestsPerSecond = try reader.readUInt64(max: AccessLimits.requestsPerSecondMax)
-        expiresAt = try reader.readOptional(max: .max)
-        previousExpiresAt = try reader.readOptional(max: .max)
+        let (own, previous) = (try reader.readExpiry(), try reader.readExpiry())
+        expiresAt = own?.clock
+        wallEnd = own?.wallEnd
+        previousExpiresAt = previous?.clock
+        previousWallEnd = previous?.wallEnd
         if previousExpiresAt != nil { previousDigest = try reader.readDigest() }
     }
 }
@@ -205,6 +216,13 @@ extension ByteWriter {
         write(number)
     }
 
+    fileprivate mutating func write(expiry clock: UInt64?, _ wallEnd: AccessToken.WallEnd?) {
+        guard let clock, let wallEnd else { return write(optional: clock, max: .max) }
+        write(UInt8(wallEnd.isOverdue ? 3 : 2))
+        write(clock)
+        write(wallEnd.milliseconds)
+    }
+
     fileprivate mutating func write(optional number: UInt64?, max: UInt64) {
         write(number != nil)
         if let number { write(number, max: max) }
@@ -234,6 +252,16 @@ extension ByteReader {
         let number = try readUInt64()
         guard number <= max else { throw .tooLong }
         return number
+    }
+
+    fileprivate mutating func readExpiry() throws(ByteError) -> (clock: UInt64, wallEnd: AccessToken.WallEnd?)? {
+        switch try readUInt8() {
+        case 0: return nil
+        case 1: return (try readUInt64(), nil)
+        case let form where form <= 3:
+            return (try readUInt64(), AccessToken.WallEnd(milliseconds: try readUInt64(), isOverdue: form == 3))
+        default: throw .invalid
+        }
     }
 
     fileprivate mutating func readOptional(max: UInt64) throws(ByteError) -> UInt64? {

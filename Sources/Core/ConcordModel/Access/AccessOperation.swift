@@ -37,23 +37,43 @@ package struct AccessToken: Equatable, Sendable {
         }
     }
 
+    /// An expiry by the wall clock. The cluster clock stands still in an outage, and between a backup and its restore.
+    package struct WallEnd: Equatable, Sendable {
+        /// Since 1970.
+        package var milliseconds: UInt64
+        /// Whether a sole voter's clock has passed it. That clock may be wrong, so the secret is refused but kept.
+        package var isOverdue: Bool
+
+        package init(milliseconds: UInt64, isOverdue: Bool = false) {
+            self.milliseconds = milliseconds
+            self.isOverdue = isOverdue
+        }
+    }
+
     package var id: [UInt8]
     package var proof: Proof
     /// Empty unless the token is derived from a password.
     package var salt: [UInt8] = []
     package var roles: [[UInt8]]
-    package var expiresAt: UInt64?
+    package var expiresAt: UInt64? { didSet { wallEnd = nil } }
+    /// `nil` until `AccessOperation.observeTime` has dated the expiry.
+    package var wallEnd: WallEnd?
     /// The limit on each member; 0 for none.
     package var requestsPerSecond: UInt64 = 0
     /// The digest before the last rotation, which is accepted before `previousExpiresAt`.
     package var previousDigest: [UInt8] = []
-    package var previousExpiresAt: UInt64?
+    package var previousExpiresAt: UInt64? { didSet { previousWallEnd = nil } }
+    package var previousWallEnd: WallEnd?
 
     package init(id: [UInt8], proof: Proof, roles: [[UInt8]] = []) {
         self.id = id
         self.proof = proof
         self.roles = roles
     }
+
+    /// From when the token is refused; `nil` for never.
+    package var refusedAt: UInt64? { wallEnd?.isOverdue == true ? 0 : expiresAt }
+    package var previousRefusedAt: UInt64? { previousWallEnd?.isOverdue == true ? 0 : previousExpiresAt }
 
     /// Setting it to `nil` changes nothing.
     package var password: Password? {
@@ -106,6 +126,9 @@ package enum AccessOperation: Equatable, Sendable {
     case revokeToken([UInt8])
     /// Removes the tokens and previous secrets that have expired by the entry's time. Never proposed by a client.
     case expire
+    /// Tells the time since 1970 on which most voters agree. New expiries get a `WallEnd`, and those that it has passed
+    /// take effect: for good if `isFinal`, and otherwise until an earlier time is told. Never proposed by a client.
+    case observeTime(milliseconds: UInt64, isFinal: Bool)
 }
 
 package enum AccessQuery: Equatable, Sendable {

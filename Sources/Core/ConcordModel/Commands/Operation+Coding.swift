@@ -76,7 +76,7 @@ extension Operation {
             self = .expireNodes
         case 24, 49...53: self = .zooKeeper(try ZooKeeperOperation(kind: kind, decoding: &reader))
         case 59...62: self = .lock(.schedule(try ScheduleOperation(kind: kind, decoding: &reader)))
-        case 64...71: self = .access(try AccessOperation(kind: kind, decoding: &reader))
+        case 64...72: self = .access(try AccessOperation(kind: kind, decoding: &reader))
         case 80...86: self = .etcd(try EtcdOperation(kind: kind, decoding: &reader))
         case 90...95: self = .consul(try ConsulOperation(kind: kind, decoding: &reader))
         case 96...98: self = .service(.machine(try MachineOperation(kind: kind, decoding: &reader)))

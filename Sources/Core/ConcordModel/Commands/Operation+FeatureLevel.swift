@@ -32,6 +32,7 @@ extension Operation {
         case .capacity: CapacityLimits.featureLevel
         case .consul(let operation): operation.featureLevel
         case .access(.setRole(let role)) where role.needsLevel4: EtcdLimits.featureLevel
+        case .access(.observeTime): AccessLimits.wallEndsFeatureLevel
         case .lease, .lock, .pathGuard, .service, .transaction, .topic, .access, .expireNodes: 3
         }
     }
@@ -51,7 +52,7 @@ extension Operation {
     package var isLeaderOnly: Bool {
         switch self {
         case .raiseFeatureLevel, .memberInfo, .lease(.expire), .lock(.expireWaits), .topic(.expire), .access(.expire),
-            .expireNodes, .service(.changeHealth), .lease(.prolong), .capacity(.setRoom):
+            .expireNodes, .service(.changeHealth), .lease(.prolong), .capacity(.setRoom), .access(.observeTime):
             true
         case .put, .createSequential, .increment, .delete, .changeSettings, .changeMembers, .cancelMemberChange,
             .lease, .lock, .pathGuard, .service, .transaction, .topic, .access, .zooKeeper, .etcd, .consul, .capacity,

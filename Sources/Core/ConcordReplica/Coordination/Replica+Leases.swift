@@ -211,6 +211,7 @@ extension Replica {
         if let due = state.nextMessageDeadline, due <= raft?.clusterClock ?? 0 { operations.append(.topic(.expire)) }
         if let due = state.nextNodeDeadline, due <= raft?.clusterClock ?? 0 { operations.append(.expireNodes) }
         if isTokenExpiryDue { operations.append(.access(.expire)) }
+        if let observation = dueTimeObservation() { operations.append(.access(observation)) }
         guard !operations.isEmpty, case .accepted(let index, let term) = proposeAsLeader(operations) else { return }
         leaseExpiry.proposed(leases, term: term, index: index)
     }

@@ -73,6 +73,19 @@ extension Replica {
         return raft?.clusterClock ?? 0 >= min(expiry, state.clock + AccessLimits.clockRecordMilliseconds)
     }
 
+    /// Returns `AccessOperation.observeTime` if the leader should propose it.
+    mutating func dueTimeObservation() -> AccessOperation? {
+        guard healthReports.hasNewClocks else { return nil }
+        healthReports.hasNewClocks = false
+        guard state.isAccessEnabled, state.featureLevel >= AccessLimits.wallEndsFeatureLevel,
+            let configuration = raft?.configuration, let time = agreedWallMilliseconds(in: configuration),
+            time <= AccessLimits.wallMillisecondsMax
+        else { return nil }
+        let isFinal = !configuration.hasQuorum { $0 == record.id }
+        guard state.access.tokenToUpdate(atWallTime: time, isFinal: isFinal) != nil else { return nil }
+        return .observeTime(milliseconds: time, isFinal: isFinal)
+    }
+
     // MARK: Writes, keep-alives and leadership transfers
 
     /// Starts a write, a keep-alive or a leadership transfer if its caller may make it. A refused one never reaches the log.

@@ -1,3 +1,4 @@
+import ConcordModel
 import ConcordRaft
 import ConcordStorage
 
@@ -27,6 +28,8 @@ struct HealthBoard: Sendable {
     private var entries: [MemberID: Entry] = [:]
     /// When each failure is forgotten. It is set once, so that passing it back and forth cannot prolong it.
     private var losses: [Term: UInt64] = [:]
+    /// Whether a report has come since the leader last held the clocks against the tokens.
+    var hasNewClocks = false
 
     subscript(member: MemberID) -> Entry? { entries[member] }
 
@@ -37,6 +40,7 @@ struct HealthBoard: Sendable {
     mutating func record(_ report: HealthReport, of member: MemberID, now: UInt64) {
         entries[member] = Entry(
             report: report, heardAt: now, heardSince: current(of: member, now: now)?.heardSince ?? now)
+        hasNewClocks = true
         for loss in report.lostLeaders { note(loss, now: now) }
     }
 
@@ -91,6 +95,17 @@ extension Replica {
     /// When the last of a peer's periodic messages came. A disk that hangs may hold up the vitals, but not the reports.
     func heardAt(_ peer: MemberID) -> UInt64? {
         [vitals[peer]?.heardAt, healthReports[peer]?.heardAt].compactMap { $0 }.max()
+    }
+
+    /// The latest time since 1970 that most voters' clocks have reached, and on which they agree.
+    func agreedWallMilliseconds(in configuration: Configuration) -> UInt64? {
+        func clock(of member: MemberID) -> UInt64? {
+            healthReports.current(of: member, now: now).map { $0.report.wallMilliseconds + now - $0.heardAt }
+        }
+        return configuration.members.compactMap { clock(of: $0.id) }.sorted(by: >).first { time in
+            let agreeing = time...time + AccessLimits.clockToleranceMilliseconds
+            return configuration.hasQuorum { clock(of: $0).map(agreeing.contains) ?? false }
+        }
     }
 
     func health(of member: MemberID) -> MemberHealth? {

@@ -4,23 +4,25 @@ import ConcordModel
 // Changes and queries of tokens and roles. The caller's rights have been checked by now.
 
 extension StateMachine {
-    mutating func perform(_ operation: AccessOperation) throws(RefusalError) -> Outcome {
-        let before = access.digest
-        try accessTable.perform(operation, clock: clock)
+    mutating func perform(_ operation: AccessOperation, wallMilliseconds: UInt64) throws(RefusalError) -> Outcome {
+        let isChange = try accessTable.perform(operation, clock: clock, wallMilliseconds: wallMilliseconds)
         if case .initialize(_, _, .keepingAnonymous) = operation, featureLevel >= EtcdLimits.featureLevel,
             var role = access.role(named: AccessRole.anonymous)
         {
             role.rights.append(.allOfEtcd)
             accessTable.set(role)
         }
-        if operation != .expire || access.digest != before { revision = revision.next }
+        if isChange { revision = revision.next }
         let result = OperationResult(status: .accessChanged, key: .root, node: nil)
         return Outcome(revision: revision, verdict: .applied([result]))
     }
 }
 
 extension AccessTable {
-    fileprivate mutating func perform(_ operation: AccessOperation, clock: UInt64) throws(RefusalError) {
+    /// - Returns: whether the operation takes a revision.
+    fileprivate mutating func perform(
+        _ operation: AccessOperation, clock: UInt64, wallMilliseconds: UInt64
+    ) throws(RefusalError) -> Bool {
         if case .initialize = operation {} else { try require(isEnabled, .notInitialized) }
         switch operation {
         case .initialize(let id, let digest, let start): try initialize(id, digest, start)
@@ -60,8 +62,14 @@ extension AccessTable {
         case .revokeToken(let id):
             try requireOtherAdministrator(than: try liveToken(id, clock: clock))
             removeToken(id)
-        case .expire: expire(clock: clock)
+        case .expire:
+            let before = digest
+            expire(clock: clock)
+            return digest != before
+        case .observeTime(let time, let isFinal):
+            return observe(time: time, isFinal: isFinal, leaderTime: wallMilliseconds, clock: clock)
         }
+        return true
     }
 
     private mutating func initialize(

@@ -9,6 +9,8 @@ package struct AccessTable: Sendable {
     private(set) var certificates: [[UInt8]: [UInt8]] = [:]
     /// The tokens by their next expiry. Derived, so neither hashed nor serialized.
     private(set) var expiries = OrderedIndex<ExpiryRecord>()
+    /// The same by the wall clock, and derived too.
+    private(set) var wallEnds = WallEndIndex()
     package private(set) var digest: UInt128 = 0
 
     package init() {}
@@ -33,15 +35,15 @@ package struct AccessTable: Sendable {
             let (name, bound) = (Array(principal.name), certificates[Array(principal.name)])
             guard let token = tokens.record(bound ?? name)?.token, bound != nil || asEtcd && !token.salt.isEmpty
             else { return identity(of: nil, during: 0..<UInt64.max) }
-            let end = token.expiresAt ?? .max
+            let end = token.refusedAt ?? .max
             return clock < end ? identity(of: token, during: 0..<end) : identity(of: nil, during: end..<UInt64.max)
         case .token:
             guard let token = tokens.record(principal.bytes, principal.name.count)?.token,
-                case .digest(let digest) = token.proof, clock < token.expiresAt ?? .max
+                case .digest(let digest) = token.proof, clock < token.refusedAt ?? .max
             else { return nil }
-            let (shown, end) = (principal.digest, token.expiresAt ?? .max)
+            let (shown, end) = (principal.digest, token.refusedAt ?? .max)
             if shown.equalsInConstantTime(digest) { return identity(of: token, during: 0..<end) }
-            let isPrevious = clock < token.previousExpiresAt ?? 0 && shown.equalsInConstantTime(token.previousDigest)
+            let isPrevious = clock < token.previousRefusedAt ?? 0 && shown.equalsInConstantTime(token.previousDigest)
             return isPrevious ? identity(of: token, during: 0..<min(end, token.previousExpiresAt ?? 0)) : nil
         }
     }
@@ -105,6 +107,7 @@ package struct AccessTable: Sendable {
         tokens.insert(record)
         if case .certificate(let name) = token.proof { certificates[name] = token.id }
         if let key = record.expiryKey { expiries.insert(ExpiryRecord(key: key)) }
+        wallEnds.insert(token)
     }
 
     mutating func removeToken(_ id: [UInt8]) {
@@ -112,6 +115,7 @@ package struct AccessTable: Sendable {
         digest &-= record.digest
         if case .certificate(let name) = record.token.proof { certificates[name] = nil }
         if let key = record.expiryKey { _ = expiries.remove(key) }
+        wallEnds.remove(record.token)
     }
 
     /// Adds a token from an image.

@@ -216,6 +216,8 @@ package struct StateImageReader: Sendable {
     private mutating func take(_ token: AccessToken) throws(StateImageError) {
         try enter(.token)
         try checkAscending(to: token.id)
+        guard state.featureLevel >= AccessLimits.wallEndsFeatureLevel || token.wallEnd ?? token.previousWallEnd == nil
+        else { throw .inconsistent("a token above the feature level") }
         try state.accessTable.restore(token)
     }
 

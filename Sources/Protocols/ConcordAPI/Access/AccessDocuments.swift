@@ -211,8 +211,8 @@ package struct TokenDocument: Codable, Equatable, Sendable {
         id = String(decoding: token.id, as: UTF8.self)
         roles = token.roles.map { String(decoding: $0, as: UTF8.self) }
         if case .certificate(let name) = token.proof { certificate = String(decoding: name, as: UTF8.self) }
-        expiresInMilliseconds = token.expiresAt.map { $0 - min($0, clock) }
-        previousExpiresInMilliseconds = token.previousExpiresAt.map { $0 - min($0, clock) }
+        expiresInMilliseconds = token.refusedAt.map { $0 - min($0, clock) }
+        previousExpiresInMilliseconds = token.previousRefusedAt.map { $0 - min($0, clock) }
         requestsPerSecond = token.requestsPerSecond == 0 ? nil : token.requestsPerSecond
     }
 

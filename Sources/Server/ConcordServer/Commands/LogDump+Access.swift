@@ -21,6 +21,7 @@ extension LogDump {
             case .rotateToken(let id, _, _): ("rotate_token", id)
             case .revokeToken(let id): ("revoke_token", id)
             case .expire: ("expire_tokens", nil)
+            case .observeTime: ("observe_time", nil)
             }
         writeText("operation", [UInt8](name.utf8), into: &writer)
         if let id { writeText("id", id, into: &writer) }

@@ -10,7 +10,7 @@ struct RestoredSecurity {
     let hasTokens: Bool
     /// Whether a member advertised an `https` URL.
     let hadTLS: Bool
-    /// One line for each token or previous secret whose time to live resumes.
+    /// One line for each token or previous secret whose time to live resumes, because its expiry has no date.
     let resumed: [String]
     /// The roles and priorities, which the new cluster does not inherit. `concord-deploy` reads these lines.
     let places: [String]
@@ -21,10 +21,11 @@ struct RestoredSecurity {
         var lines: [String] = []
         for token in state.access.tokenIDs.compactMap(state.access.token(named:)) {
             let name = String(decoding: token.id, as: UTF8.self)
-            for (expiry, what) in [
-                (token.expiresAt, name), (token.previousExpiresAt, "the previous secret of \(name)"),
+            for (expiry, wallEnd, what) in [
+                (token.expiresAt, token.wallEnd, name),
+                (token.previousExpiresAt, token.previousWallEnd, "the previous secret of \(name)"),
             ] {
-                guard let expiry, expiry > state.clock else { continue }
+                guard let expiry, expiry > state.clock, wallEnd == nil else { continue }
                 lines.append("  \(what), for \(RestoredSecurity.text(milliseconds: expiry - state.clock))")
             }
         }

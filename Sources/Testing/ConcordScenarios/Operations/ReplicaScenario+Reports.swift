@@ -19,6 +19,7 @@ extension ReplicaScenario {
             Episode(
                 "the doctor finds open ports, a short history, silent machines and recent warnings", if: seed % 3 == 1,
                 findNeglect),
+            Episode("a token ends when most voters' clocks say so", if: seed % 3 == 2, endTokenByClocks),
             Episode("the activity has the last seconds' requests, as far as its viewer may see them", countActivity),
         ]
     }
@@ -71,6 +72,21 @@ extension ReplicaScenario {
             try expectFindings(
                 used < 80 ? [] : [line], naming: used >= 80 && kind < 2 ? "heavy" : nil, in: site, "at \(used) %")
         }
+    }
+
+    private func endTokenByClocks() throws {
+        let (site, hour) = (try MeasuredCluster(3, seed: random.next()), 3_600_000 as Int64)
+        let order = random.draw(from: [[0, 1], [1, 0], [1, 2]])
+        func token() -> AccessToken? { site.state.access.token(named: Array("brief".utf8)) }
+        site.hosts[order[0]].clockError = -2 * hour
+        try site.run(1000)
+        try site.issue("brief", [], ttl: UInt64(hour))
+        try site.wait("a date for the expiry", in: 0...2500) { token()?.wallEnd != nil }
+        site.hosts[order[0]].clockError = 2 * hour
+        try site.run(2500)
+        try expect(token()?.wallEnd?.isOverdue, false, "a token whose end one clock has passed")
+        site.hosts[order[1]].clockError = 2 * hour
+        try site.wait("the end of the token", in: 0...2500) { token() == nil }
     }
 
     private func watchTokensAndJobs() throws {

@@ -51,6 +51,24 @@ import Testing
         #expect(outcomes.map { $0.refusal?.node != nil } == [false, true, false, true, false])
     }
 
+    @Test(arguments: [6, 7] as [UInt16])
+    mutating func `from level 7 each token has its own idempotency keys, and any token gets a replay`(level: UInt16)
+        throws
+    {
+        send(.raiseFeatureLevel(level), as: .anonymous)
+        send(put("/apps"), as: .local)
+        let key = String(repeating: "k", count: ModelLimits.idempotencyKeyBytesMax)
+        let first = [("/apps/a", "one"), ("/apps/a/b", "two")].map { send(put($0), as: token($1), key: key).code }
+        #expect(first == [nil, level == 7 ? nil : .idempotencyConflict])
+        guard level == 7 else { return }
+        machine = try machine.reloaded()
+        for id in ["one", "two"] {
+            #expect(["/apps/a", "/apps/a/b"].allSatisfy { send(put($0), as: token(id), key: key).replayed })
+            #expect(send(put("/apps/a/c"), as: token(id), key: key).code == .idempotencyConflict)
+            #expect(send(put("/apps/a/" + id), as: token(id), key: String(key.dropLast())).code == nil)
+        }
+    }
+
     @Test mutating func `tokens, certificates and previous secrets expire at the entry's time`() {
         create("short", ttl: 100)
         create("client", ttl: 100, proof: .certificate(bytes("name")))

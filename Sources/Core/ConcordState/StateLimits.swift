@@ -5,6 +5,10 @@ package enum StateLimits {
     /// From this level on, `apply` checks the right to compact etcd's history, and keeps the anonymous clients of the
     /// ZooKeeper port from native nodes. Below it, only the member that admits a request does.
     static let narrowRightsFeatureLevel: UInt16 = 7
+    /// From this level on, one caller's idempotency key does not conflict with another's.
+    static let ownKeysFeatureLevel: UInt16 = 7
+    /// From this level on, etcd's `auth enable` is refused while other protocols are in use.
+    static let guardedEnableFeatureLevel: UInt16 = 7
     /// The size of a large version; hashing a smaller one costs little. It is a part of the format.
     static let largeBodyBytes = 512
     /// The per-node overhead counted towards `stateBytesMax`, in addition to key and value.

@@ -220,7 +220,9 @@ extension StateMachine {
 
     @inline(never) private mutating func applyDeduplicated(_ command: Command) -> Execution {
         let account = retryAccount(for: command.operation)
-        switch idempotency.lookUp(command.retry, of: command.operation, for: account, clock: clock, settings) {
+        switch idempotency.lookUp(
+            command.retry, of: command.operation, for: account, clock: clock, level: featureLevel, settings)
+        {
         case .refused(let refused): return .outcome(refuse(command, refused))
         case .known(let stored): return .outcome(replay(stored, to: command))
         case .fresh(let place):

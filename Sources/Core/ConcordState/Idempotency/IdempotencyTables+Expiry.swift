@@ -124,6 +124,16 @@ extension IdempotencyTables {
         }
     }
 
+    static let suffixBytes = 9
+
+    /// Follows an idempotency key that another caller has used first.
+    static func suffix(of account: Account) -> [UInt8] {
+        [UInt8](atMost: suffixBytes) {
+            $0.write(UInt8(0))
+            $0.write(account.rawValue)
+        }
+    }
+
     /// Returns a key for an expiry queue. The keys sort by cluster clock.
     static func expiryKey(_ clock: UInt64, _ name: [UInt8], from start: Int = 0) -> [UInt8] {
         [UInt8](atMost: 8 + name.count - start) {

@@ -50,6 +50,7 @@ struct ExpiryRecord: IndexedRecord {
 /// retry through another member. An outcome found that way is also stored under the new origin, so both lookups agree.
 ///
 /// A record is charged to the account that made it, but any caller finds it, so a retry may come with another token.
+/// Callers choose their keys alone, so each of them may use one key for a request of its own.
 struct IdempotencyTables: Sendable {
     enum LookupResult {
         case fresh(Place)
@@ -59,7 +60,7 @@ struct IdempotencyTables: Sendable {
 
     /// Where the outcome of a new request will be stored. The tables must not change until then.
     struct Place {
-        fileprivate let name: [UInt8]
+        fileprivate var name: [UInt8]
         fileprivate let hash: UInt128
         fileprivate let account: Account
         /// `nil` for an idempotency key.
@@ -84,11 +85,9 @@ struct IdempotencyTables: Sendable {
     var keysCount: UInt64 { keyExpiries.count }
 
     mutating func lookUp(
-        _ retry: IdempotencyToken, of operation: Operation, for account: Account, clock: UInt64,
+        _ retry: IdempotencyToken, of operation: Operation, for account: Account, clock: UInt64, level: UInt16,
         _ settings: ReplicatedSettings
-    )
-        -> LookupResult
-    {
+    ) -> LookupResult {
         // The hash reveals a token that is used again for a different operation.
         var writer = ByteWriter(capacity: operation.expectedBytes())
         if case .put = operation { operation.encode(into: &writer) } else { operation.essence.encode(into: &writer) }
@@ -98,7 +97,12 @@ struct IdempotencyTables: Sendable {
         switch retry {
         case .none: preconditionFailure("looked up a request without a token")
         case .client(let call): return lookUp(call, hash: hash, outcomeBytes: needed, account, clock: clock, settings)
-        case .key(let key): return lookUp(key, hash: hash, outcomeBytes: needed, account, clock: clock, settings)
+        case .key(let key):
+            var place = Place(name: IdempotencyTables.name(ofKey: key), hash: hash, account: account)
+            if let answer = level >= StateLimits.ownKeysFeatureLevel ? recall(sharing: &place) : recall(place) {
+                return answer
+            }
+            return reserve(place, outcomeBytes: needed, clock: clock, settings)
         }
     }
 
@@ -196,14 +200,30 @@ struct IdempotencyTables: Sendable {
 
     // MARK: Keys
 
-    private mutating func lookUp(
-        _ key: [UInt8], hash: UInt128, outcomeBytes: UInt64, _ account: Account, clock: UInt64,
-        _ settings: ReplicatedSettings
+    /// Looks at every caller's use of a key. The first is stored under the key, and each other under the key, a zero
+    /// byte and its account. A key has no zero byte, so they are adjacent.
+    private func recall(sharing place: inout Place) -> LookupResult? {
+        let name = place.name
+        var (cursor, isUsed, isUsedByCaller) = (outcomes.seek(name), false, false)
+        while let record = outcomes.record(at: cursor), record.key.starts(with: name),
+            record.key.count == name.count || record.key[name.count] == 0
+        {
+            if record.operationHash == place.hash { return .known(record.outcome) }
+            isUsed = true
+            if record.account.forAdministration == place.account.forAdministration { isUsedByCaller = true }
+            outcomes.advance(&cursor)
+        }
+        if isUsedByCaller { return .refused(RefusalError(.idempotencyConflict)) }
+        if isUsed { place.name += IdempotencyTables.suffix(of: place.account) }
+        return nil
+    }
+
+    private mutating func reserve(
+        _ place: Place, outcomeBytes: UInt64, clock: UInt64, _ settings: ReplicatedSettings
     ) -> LookupResult {
-        let place = Place(name: IdempotencyTables.name(ofKey: key), hash: hash, account: account)
-        if let answer = recall(place) { return answer }
+        let account = place.account
         if let refused = makeRoom(1, in: .idempotencyKeys, account, clock: clock, settings) { return .refused(refused) }
-        let needed = outcomeBytes + UInt64(key.count)
+        let needed = outcomeBytes + UInt64(place.name.count - 1)
         if let refused = makeRoom(needed, in: .idempotencyBytes, account, clock: clock, settings) {
             return .refused(refused)
         }

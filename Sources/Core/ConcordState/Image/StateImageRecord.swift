@@ -331,7 +331,7 @@ extension OutcomeRecord {
         let number = flags & StateImage.OutcomeFlag.hasNumber == 0 ? nil : try reader.readUInt64()
         let (hash, storedAt) = (try reader.readUInt128(), try reader.readNumber())
         let account = flags & StateImage.OutcomeFlag.hasAccount == 0 ? Account.common : try reader.readAccount()
-        let key = try reader.readBytes(limit: 1 + ModelLimits.idempotencyKeyBytesMax)
+        let key = try reader.readBytes(limit: 1 + ModelLimits.idempotencyKeyBytesMax + IdempotencyTables.suffixBytes)
         var outcome = StoredOutcome(
             revision: revision, verdict: verdict, number: number, setting: setting,
             wasReplay: flags & StateImage.OutcomeFlag.wasReplay != 0)

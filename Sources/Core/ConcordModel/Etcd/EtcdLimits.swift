@@ -62,4 +62,6 @@ package enum EtcdRule: UInt8, Error, Sendable {
     case hasNativeAdministrator = 20
     case alarmRaised = 21
     case tooManyAlarms = 22
+    /// Turning access control on would shut out the clients of other protocols.
+    case hasOtherClients = 23
 }

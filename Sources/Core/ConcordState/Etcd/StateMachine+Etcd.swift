@@ -11,6 +11,7 @@ extension StateMachine {
             clock: clock, featureLevel: featureLevel, sender: sender)
         var number: Int64?
         switch operation {
+        case .access(.enable) where enablingShutsOthersOut: throw RefusalError(.hasOtherClients)
         case .access(let access): try accessTable.perform(access)
         case .importing(let step): try perform(step, change)
         case .alarm(let member, let isRaised):
@@ -67,6 +68,12 @@ extension StateMachine {
     package func etcdLease(_ id: Int64) -> LeaseID? { tree.leases.etcdLease(id) }
 
     package var etcdLeasesCount: UInt64 { tree.leases.etcdNames.count }
+
+    /// etcd's users have rights only on its own keys, so `auth enable` would leave the other protocols without any.
+    private var enablingShutsOthersOut: Bool {
+        guard !isAccessEnabled, featureLevel >= StateLimits.guardedEnableFeatureLevel else { return false }
+        return nodesCount > etcdKeysCount || tree.leases.records.count > etcdLeasesCount || topics.topicsCount > 0
+    }
 
     package var etcdLeaseIDs: [Int64] {
         var (ids, cursor) = ([Int64](), tree.leases.etcdNames.start)

@@ -64,6 +64,12 @@ extension GRPCStatus {
             case .rootRoleMissing: (.failedPrecondition, "etcdserver: root user does not have root role")
             case .invalidManagement: (.invalidArgument, "etcdserver: invalid auth management")
             case .accessLimit: (.resourceExhausted, "concord: there are too many users, roles or permissions")
+            case .hasOtherClients:
+                (
+                    .failedPrecondition,
+                    "concord: this would shut out the clients of other protocols, which have data or leases here: "
+                        + "use 'concord token init --keep-anonymous'"
+                )
             case .hasNativeAdministrator:
                 (.failedPrecondition, "concord: access control stays on while a token has the role admin")
             }

@@ -153,7 +153,9 @@ import Testing
             export CONCORD_BACKUP_DIRECTORY=backups CONCORD_BACKUP_KEEP=2 CONCORD_BACKUP_COPY=true
             # A backup's name has whole seconds, so each is dated back to let the next follow at once.
             night() { bash $DOCKER/backup >/dev/null 2>said; echo $? $(grep -c 'of other clusters' said)
-                mv backups/concord-2*Z.snapshot backups/concord-1$1Z.snapshot; }
+                made=(backups/concord-2*)
+                mv backups/concord-2*Z-$(concord snapshot inspect --cluster-id $made).snapshot \
+                    backups/concord-1$1Z.snapshot; }
             serve a; ready a; concord put /a/b good -p >/dev/null; concord put /a/t v --ttl 1h >/dev/null
             for number in 1 2 3; do night $number; done
             stop $!; rm -r a; serve a; ready a

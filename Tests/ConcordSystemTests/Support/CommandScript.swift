@@ -9,7 +9,7 @@ final class ShellCluster {
 
     init() throws {
         cluster = try ServerCluster(1)
-        try cluster.waitForLeases()
+        try cluster.waitForHighestLevel()
     }
 
     var directory: String { cluster.scratch.path }

@@ -7,7 +7,7 @@ final class CoordinationCluster {
 
     init(_ count: Int = 1) throws {
         servers = try ServerCluster(count)
-        try servers.waitForLeases()
+        try servers.waitForHighestLevel()
         #expect(try request("PUT", "/v1/cluster/settings", #"{"settings":{"lease_ttl_min_ms":100}}"#).status == 200)
     }
 
@@ -61,11 +61,11 @@ final class CoordinationCluster {
 }
 
 extension ServerCluster {
-    /// Waits for the feature level that enables leases and locks, which is reached shortly after members are ready.
-    func waitForLeases() throws {
+    /// The highest feature level may be reached shortly after members are ready.
+    func waitForHighestLevel() throws {
         for (index, slot) in slots.enumerated() {
-            try eventually("\(slot.name) has leases", within: 60_000) {
-                try client(index).request("GET", "/v1/version").number("cluster_feature_level") == 6
+            try eventually("\(slot.name) is at the highest level", within: 60_000) {
+                try client(index).request("GET", "/v1/version").number("cluster_feature_level") == 7
                     && client(index).request("GET", "/readyz").status == 200
             }
         }

@@ -11,7 +11,7 @@ ACLS: list[ACL] = [OPEN, OPEN, SECRET, [(1, "world", "anyone"), (31, "ip", "10.0
 # A batch of seeds must have met each of these.
 OUTCOMES = ["an ACL came back", "a survivor kept a newer ACL", "a node made anew got its ACL", "a queue came back",
             "a kind came back", "flags came back", "a binary key came back", "a leased key was named", "a backup",
-            "several revisions", "a restart"]
+            "several revisions", "a restart", "a later ACL came back"]
 
 
 class Trial:
@@ -20,6 +20,8 @@ class Trial:
         self.top, self.etcd, self.consul = f"/s{seed}", f"/s{seed}/".encode(), f"s{seed}/"
         # The highest number that each protocol has handed out below each path.
         self.numbers: dict[tuple[str, str], int] = {}
+        # The first ACL, other than the open one, under which the node at each path was deleted.
+        self.final_acls: dict[str, ACL] = {}
         self.lease = server.etcd("lease/grant", TTL=600)["ID"]
         self.session = server.consul("PUT", "session/create", {"LockDelay": "1ms"})["ID"]
 
@@ -96,7 +98,11 @@ class Trial:
             source = ["--from", "backup"]
             self.met["a backup"] += 1
         for _ in range(draw.choice([10, 30, 60])):
+            nodes = server.nodes(self.top)
             self.change(may_delete=True)
+            for path in nodes.keys() - server.nodes(self.top).keys():
+                if (acl := nodes[path].acl) and acl != OPEN:
+                    self.final_acls.setdefault(path, acl)
         # A backup does not know the nodes that came and went since.
         numbers = self.numbers if source[0] == "--to" else numbers
         changed = self.read()
@@ -132,7 +138,8 @@ class Trial:
         for name, then in wanted.items():
             now, key = changed.get(name), after[name]
             has_survived = now is not None and now.created == then.created
-            acl = now.acl if now and (has_survived or then.acl == OPEN) else then.acl
+            last = self.final_acls.get(name, then.acl)
+            acl = now.acl if now and (has_survived or last == OPEN) else last
             check((key.value, key.kind, key.acl, key.is_leased) == (then.value, then.kind, acl, False),
                   f"{name} was {then}, then {now}, and is {key}")
             if now and (now.value, now.kind, now.acl) == (key.value, key.kind, key.acl):
@@ -140,6 +147,7 @@ class Trial:
                 continue
             check(key.modified > max(old.modified for old in [then, *changed.values()]), f"{name} has an old revision")
             cases = {"an ACL came back": not now and then.acl not in (None, OPEN),
+                     "a later ACL came back": not now and last != then.acl,
                      "a survivor kept a newer ACL": has_survived and acl != then.acl,
                      "a node made anew got its ACL": now and acl != now.acl,
                      "a kind came back": then.acl and then.kind != ("persistent", None),

@@ -2,6 +2,7 @@ import ConcordBytes
 package import ConcordModel
 import ConcordRaft
 package import ConcordState
+import ConcordStorage
 
 // Applies the state's access rules to requests. This member may lag, so it refuses a request only after a read barrier:
 // a token that was just created works on every member. A write that passes here is checked again in `apply`.

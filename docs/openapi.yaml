@@ -160,6 +160,7 @@ paths:
         - $ref: "#/components/parameters/after"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/ifNoneMatch"
       responses: &readingResponses
         "200":
@@ -295,6 +296,7 @@ paths:
         - $ref: "#/components/parameters/container"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/ifMatch"
         - $ref: "#/components/parameters/ifNoneMatchAny"
         - $ref: "#/components/parameters/fencingToken"
@@ -376,6 +378,7 @@ paths:
         - $ref: "#/components/parameters/container"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/fencingToken"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
@@ -438,6 +441,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/ifMatch"
         - $ref: "#/components/parameters/fencingToken"
         - $ref: "#/components/parameters/idempotencyKey"
@@ -502,6 +506,7 @@ paths:
         - $ref: "#/components/parameters/batch"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/ifMatch"
         - $ref: "#/components/parameters/fencingToken"
         - $ref: "#/components/parameters/idempotencyKey"
@@ -571,6 +576,7 @@ paths:
         - $ref: "#/components/parameters/container"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/fencingToken"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
@@ -588,6 +594,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/fencingToken"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
@@ -636,6 +643,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/fencingToken"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
@@ -712,6 +720,7 @@ paths:
           schema: {type: string}
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       responses:
         "200":
           description: One page, in the order of the keys' bytes. It ends after about 2 MiB.
@@ -748,6 +757,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/fencingToken"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
@@ -805,6 +815,7 @@ paths:
           example: /app
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       responses:
         "200":
           description: What the state has left, and then each quota around or inside the prefix.
@@ -846,6 +857,7 @@ paths:
         - $ref: "#/components/parameters/next"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       responses:
         "200":
           description: A page of topics.
@@ -901,6 +913,7 @@ paths:
         - $ref: "#/components/parameters/minRevision"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       responses:
         "200":
           description: A page or a stream.
@@ -936,6 +949,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/fencingToken"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
@@ -971,6 +985,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/fencingToken"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
@@ -1012,6 +1027,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/fencingToken"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
@@ -1097,6 +1113,7 @@ paths:
           schema: {type: string, pattern: "^([0-9]+(ms|s|m|h|d))+$"}
           example: 250ms
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       responses:
         "200":
           description: The stream.
@@ -1156,6 +1173,7 @@ paths:
           schema: {type: string, pattern: "^([0-9]+(ms|s|m|h|d))+$"}
           example: 250ms
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       requestBody:
         required: true
         content:
@@ -1211,6 +1229,7 @@ paths:
         - $ref: "#/components/parameters/next"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       responses:
         "200":
           description: A page of leases.
@@ -1237,6 +1256,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
         - name: Concord-Process
@@ -1281,6 +1301,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       requestBody:
         required: true
         content:
@@ -1316,6 +1337,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       responses:
         "200":
           description: The lease.
@@ -1345,6 +1367,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       responses:
@@ -1378,6 +1401,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       responses:
         "200":
           description: The lease was renewed.
@@ -1415,6 +1439,7 @@ paths:
           example: 30s
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/fencingToken"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
@@ -1451,6 +1476,7 @@ paths:
         - $ref: "#/components/parameters/next"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       responses:
         "200":
           description: A page of locks.
@@ -1494,6 +1520,7 @@ paths:
         - $ref: "#/components/parameters/minRevision"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       responses:
         "200":
           description: The lock.
@@ -1533,6 +1560,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       requestBody:
         required: true
         content:
@@ -1599,6 +1627,7 @@ paths:
           example: 1001
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       responses:
@@ -1638,6 +1667,7 @@ paths:
         - $ref: "#/components/parameters/next"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       responses:
         "200":
           description: A page of guards.
@@ -1665,6 +1695,7 @@ paths:
           example: /billing
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       responses:
         "200":
           description: All of them, which are at most 1,000.
@@ -1697,6 +1728,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       responses:
         "200":
           description: The schedule.
@@ -1736,6 +1768,7 @@ paths:
       parameters: &scheduleWriting
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody:
@@ -1873,6 +1906,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       responses:
         "200":
           description: The guard.
@@ -1902,6 +1936,7 @@ paths:
       parameters: &guardWriting
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/fencingToken"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
@@ -1962,6 +1997,7 @@ paths:
         - $ref: "#/components/parameters/consistency"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       responses:
         "200":
           description: All of them, which are about 10,000 at most.
@@ -2018,6 +2054,7 @@ paths:
           example: 10.0.1.7
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       requestBody:
         content:
           application/json:
@@ -2051,6 +2088,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       responses:
         "200":
           description: The machine's view, in the binary layout of `docs/formats.md`.
@@ -2080,6 +2118,7 @@ paths:
           example: "00000000000003e8"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       requestBody:
         required: true
         content:
@@ -2135,6 +2174,7 @@ paths:
           example: "00000000000003e8"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       responses:
         "200":
           description: The machine no longer counts towards panic.
@@ -2164,6 +2204,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/fencingToken"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
@@ -2193,6 +2234,7 @@ paths:
         - $ref: "#/components/parameters/consistency"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - name: format
           in: query
           description: |
@@ -2277,6 +2319,7 @@ paths:
         - $ref: "#/components/parameters/minRevision"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       responses:
         "200":
           description: The instances.
@@ -2336,6 +2379,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody:
@@ -2386,6 +2430,7 @@ paths:
         - $ref: "#/components/parameters/instanceLease"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       responses:
@@ -2423,6 +2468,7 @@ paths:
         - $ref: "#/components/parameters/instanceLease"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody:
@@ -2471,6 +2517,7 @@ paths:
           schema: {type: string, pattern: "^[0-9a-fA-F]{16}$"}
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody:
@@ -2509,6 +2556,7 @@ paths:
         - $ref: "#/components/parameters/consistency"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       responses:
         "200":
           description: The current state.
@@ -2531,6 +2579,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody:
@@ -2566,6 +2615,7 @@ paths:
         - $ref: "#/components/parameters/accessNext"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       responses:
         "200":
           description: The current state.
@@ -2589,6 +2639,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       responses:
         "200":
           description: The current state.
@@ -2610,6 +2661,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody:
@@ -2643,6 +2695,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       responses: *accessChange200
@@ -2655,6 +2708,7 @@ paths:
         - $ref: "#/components/parameters/accessNext"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       responses:
         "200":
           description: The current state.
@@ -2678,6 +2732,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       responses:
         "200":
           description: The current state.
@@ -2700,6 +2755,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody:
@@ -2716,6 +2772,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody:
@@ -2733,6 +2790,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       responses: *accessChange200
@@ -2746,6 +2804,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody:
@@ -2764,6 +2823,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       responses:
         "200":
           description: The members.
@@ -2806,6 +2866,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       requestBody:
         required: false
         description: If the body or `to` is omitted, the leader chooses by priority and distance.
@@ -2862,6 +2923,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody:
@@ -2899,6 +2961,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       responses:
@@ -2927,6 +2990,7 @@ paths:
         - $ref: "#/components/parameters/consistency"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       responses:
         "200":
           description: All settings and the feature level.
@@ -2949,6 +3013,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody:
@@ -2997,6 +3062,7 @@ paths:
         - $ref: "#/components/parameters/consistency"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       responses:
         "200":
           description: The total, and its largest parts.
@@ -3020,6 +3086,7 @@ paths:
         - $ref: "#/components/parameters/consistency"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       responses:
         "200":
           description: All quotas.
@@ -3048,6 +3115,7 @@ paths:
           example: /app/
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody:
@@ -3087,6 +3155,7 @@ paths:
           example: /app/
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       responses:
@@ -3164,6 +3233,7 @@ paths:
         - $ref: "#/components/parameters/minRevision"
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
       responses:
         "200":
           description: The file.
@@ -3508,6 +3578,11 @@ components:
       name: Concord-Cluster
       in: header
       description: The cluster id from an earlier response. Any other cluster refuses the request with 409 `other_cluster`.
+      schema: {type: string, pattern: "^[0-9a-f]{32}$"}
+    successor:
+      name: Concord-Successor
+      in: header
+      description: The newest cluster that has answered and has taken over from another. Its ancestors refuse the request with 503 `recovering`.
       schema: {type: string, pattern: "^[0-9a-f]{32}$"}
     fencingToken:
       name: Concord-Fencing-Token

@@ -81,3 +81,4 @@ import Testing
 }
 
 private func digest(_ byte: UInt8) -> [UInt8] { [UInt8](repeating: byte, count: 32) }
+private func bytes(_ text: String) -> [UInt8] { Array(text.utf8) }

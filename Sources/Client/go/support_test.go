@@ -42,6 +42,8 @@ type stage struct {
 	arrivals chan *arrival
 	early    []*arrival
 	log      *recorder
+	// over is closed when the test has ended.
+	over chan struct{}
 }
 
 // An arrival is a request that waits for its answer.
@@ -54,9 +56,8 @@ type arrival struct {
 
 func newStage(t *testing.T) *stage {
 	t.Parallel()
-	s := &stage{T: t, arrivals: make(chan *arrival, 1000), log: &recorder{}}
+	s := &stage{T: t, arrivals: make(chan *arrival, 1000), log: &recorder{}, over: make(chan struct{})}
 	s.ctx, s.stop = context.WithCancel(context.Background())
-	over := make(chan struct{})
 	var endpoints []string
 	for i := 0; i < 3; i++ {
 		member := i
@@ -68,7 +69,7 @@ func newStage(t *testing.T) *stage {
 			case write := <-a.answer:
 				w.Header().Set("Concord-Cluster", clusterID)
 				write(w)
-			case <-over:
+			case <-s.over:
 				w.WriteHeader(http.StatusBadRequest)
 			}
 		}))
@@ -85,7 +86,7 @@ func newStage(t *testing.T) *stage {
 	s.client.releaseWait = testPatience
 	t.Cleanup(func() {
 		s.stop()
-		close(over)
+		close(s.over)
 		s.client.Close()
 	})
 	return s
@@ -182,7 +183,12 @@ func (s *stage) work(holders chan holder) func(context.Context, *Lock) error {
 	return func(ctx context.Context, lock *Lock) error {
 		finish := make(chan error, 1)
 		holders <- holder{Lock: lock, ctx: ctx, told: ctx.Done(), finish: finish}
-		return <-finish
+		select {
+		case err := <-finish:
+			return err
+		case <-s.over:
+			return nil
+		}
 	}
 }
 

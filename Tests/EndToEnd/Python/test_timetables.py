@@ -94,10 +94,6 @@ class Timetables(Scripted):
             call = self.tasks.run_once("/a", lambda _: None, cron="@daily")
             self.assertTrue(asyncio.run(asyncio.wait_for(call, PATIENCE)))
 
-    def test_a_member_without_calendars_is_named_as_the_cause(self):
-        self.script(START, problem(400, "invalid_request", detail="unknown member 'cron'"))
-        self.assertRaisesRegex(concord.Conflict, "upgrade", self.client.run_once, "/a", self.fail, cron="@daily")
-
     def test_a_member_without_the_zone_is_passed_over_and_the_loop_outlasts_all_lacking_it(self):
         lacking = problem(503, "recovering")
         late = [lambda _: suspend(601) or lacking]

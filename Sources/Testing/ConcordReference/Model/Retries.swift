@@ -42,7 +42,8 @@ struct Retries {
         }
     }
 
-    private var keys: [String: Outcome] = [:]
+    /// From feature level 7, each token has its own use of a key.
+    private var keys: [String: [Outcome]] = [:]
     private var clients: [Substring: Client] = [:]
 
     /// Applies a request from the log, unless it has been applied before.
@@ -51,13 +52,24 @@ struct Retries {
         let payer = Payer(of: request, model)
         let forgottenUpTo = model.command?.lacksRetryRecord == true ? model.clock - 600_000 : -1
         if let key = request.header("Idempotency-Key") {
-            if keys[key]?.clock ?? .max <= forgottenUpTo { keys[key] = nil }
-            if let known = keys[key] { return known.replay(of: operation, model) }
-            guard payer.mayAdd(to: keys.values.map(\.payer), limit: model.setting("idempotency_keys_max")) else {
+            let isShared = model.featureLevel < 7
+            func isInTheWay(_ known: Outcome) -> Bool {
+                isShared || known.operation == operation || known.payer.token == payer.token
+            }
+            keys[key]?.removeAll { isInTheWay($0) && $0.clock <= forgottenUpTo }
+            let found = keys[key]?.filter(isInTheWay) ?? []
+            if let known = found.first(where: { $0.operation == operation }) ?? found.first {
+                var reply = known.replay(of: operation, model)
+                // If another token's outcome is forgotten, the caller's own one conflicts.
+                if found.count > 1, known.clock <= model.clock - 600_000 { reply.otherStatuses.append(422) }
+                return reply
+            }
+            let payers = keys.values.joined().map(\.payer)
+            guard payer.mayAdd(to: payers, limit: model.setting("idempotency_keys_max")) else {
                 return Retries.refusal("overloaded", model)
             }
             let reply = Retries.stored(model.serve(request))
-            keys[key] = Outcome(operation: operation, reply: reply, clock: model.clock, payer: payer)
+            keys[key, default: []].append(Outcome(operation: operation, reply: reply, clock: model.clock, payer: payer))
             return reply
         }
         guard let parts = request.header("Concord-Client")?.split(separator: "; ") else { return model.serve(request) }

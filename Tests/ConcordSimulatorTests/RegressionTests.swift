@@ -5,7 +5,7 @@ import Testing
 /// Runs the situations in which seeds have found faults.
 ///
 /// A change of the product or the simulator can change what a seed does. If one no longer reaches its case, run a
-/// batch of its kind: `concord-sim --seeds A..B` prints the first seed that has reached each. For the two cases with
+/// batch of its kind: `concord-sim --seeds A..B` prints the first seed that has reached each. For the case with
 /// scripted faults, try the following seeds here.
 @Suite(.optimized) struct RegressionTests {
     @Test(arguments: RareCase.allCases) func `a run that reaches the case is clean`(_ rareCase: RareCase) {
@@ -21,31 +21,26 @@ extension RareCase {
         case .readOnlyCluster: 4
         case .voteSplitInBadWorld: 12_000_000_002
         case .splitAfterHungFirstWrite: 12_000_000_094
-        case .rivalGoneAfterHang: 137
+        case .rivalGoneAfterHang: 138
         case .delayedMessageAtHealing: 34
         case .doctorBeyondLimit: 4_000_000_016
         case .clientsAtStrandedMember: 220
-        case .reconnectWhileDisksAreFull: 4
+        case .reconnectWhileDisksAreFull: 73
         case .diskFreedDuringPause: 315
-        case .catchUpFromSlowDisk: 39
-        case .leaderWithSlowClock: 1_000_000_003
+        case .catchUpFromSlowDisk: 499
+        case .leaderWithSlowClock: 979
         case .equalWrites: 5
         case .leaderOfOtherCluster: 2032
         case .stopOutOfTime: 12_041_677_322
         }
     }
 
-    /// Some cases are too rare for random faults.
+    /// One case is too rare for random faults.
     fileprivate func plan(seed: UInt64) -> SimulationPlan {
         var plan = SimulationPlan(seed: seed)
-        switch self {
-        case .readOnlyCluster:
+        if self == .readOnlyCluster {
             plan.snapshots.logBytes = 64 << 20
             plan.script(isolations(until: 7000) + [(.badMemory, 2050)], lasting: 7000)
-        case .catchUpFromSlowDisk:
-            plan.snapshots.logBytes = 300
-            plan.script(isolations(until: 2000), lasting: 2000)
-        default: break
         }
         return plan
     }

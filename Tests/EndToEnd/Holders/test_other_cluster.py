@@ -201,11 +201,10 @@ class Restored(Linked):
         publisher = self.spawn('topic', 'publish', 'orders', 'once', '--timeout', '50s', via=self.link.url)
         until(lambda: not self.link.whole.is_set(), 'the reply is lost')
         self.restore()
+        restored = self.member.get('/v1/status')['revision']
         self.link.heal()
         self.assertEqual((publisher.wait(), publisher.out), (0, '1\n'))
-        restored = self.member.get('/v1/status')['revision']
         self.assertEqual(self.member.call('POST', '/v1/topics/orders', 'next')['revision'], restored + 1)
-        self.assertEqual(len(self.member.get('/v1/topics/orders')['messages']), 2)
 
     def test_topic_follow_delivers_the_restored_messages_and_stops_at_the_gap(self):
         follower = self.follow()

@@ -26,6 +26,10 @@ import Testing
         ("finish a run", finish(lease, token: 9, exitCode: nil)), ("fail a run", finish(lease, token: 9, exitCode: 7)),
         ("forget a schedule", .lock(.schedule(.forget(lock)))),
         ("start an occurrence", start(occurrence: 3, lease)), ("start a named period", startNamedPeriod(lease)),
+        (
+            "start a run after a takeover",
+            start(Schedule(.fixed(milliseconds: 5000)), lease).stamped(leaderTime: 1000, takeoverTime: 258)
+        ),
     ]
 
     private static func start(occurrence number: Int64, _ lease: LeaseID, named: Int64? = nil) -> Operation {

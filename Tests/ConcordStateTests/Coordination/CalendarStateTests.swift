@@ -30,6 +30,26 @@ import Testing
         if case .applied(let results) = outcome.verdict { RunAnswer(results) } else { nil }
     }
 
+    @Test func `an occurrence from before a takeover counts as lost, and only a retry starts it`() throws {
+        var state = state(level: 7)
+        func ask(inHour number: Int64, retries: Bool = false, named: Int64? = nil) -> Outcome {
+            let lease = state.grant()
+            defer { _ = state.perform(.lease(.revoke(lease))) }
+            return state.perform(
+                start(lease, inHour: number) {
+                    ($0.takeoverTime, $0.retries, $0.named) = (10 * Self.hour + 500, retries, named)
+                })
+        }
+        _ = state.perform(start(OccurrenceStart.noLease, inHour: 8))
+        #expect(ask(inHour: 10, named: 9).refusal?.number == NamedRunRule.beforeTakeover.rawValue)
+        let skips = [ask(inHour: 10), ask(inHour: 10)]
+        #expect(skips.map { answer($0)?.status } == [.runSkipped, .runSkipped])
+        state = try state.reloaded()
+        #expect(state.schedule(of: lock)?.runs.map(\.result) == [.lost])
+        let starts = [ask(inHour: 10, retries: true), ask(inHour: 10, retries: true, named: 9), ask(inHour: 11)]
+        #expect(starts.map { answer($0)?.status } == [.runStarted, .runStarted, .runStarted])
+    }
+
     @Test(arguments: [false, true])
     func `a retry id replays the whole answer, although another member evaluates the calendar later`(isEarly: Bool)
         throws

@@ -176,6 +176,24 @@ def an_expired_token_returns_neither_by_a_restore_nor_by_an_outage() -> None:
     until(lambda: statuses(old[0]) == [401, 200], "the token ends after the outage", 3)
 
 
+def a_scheduled_run_since_the_backup_is_repeated_only_by_a_retry() -> None:
+    old = old_cluster()
+    # The period began about an hour ago, and the occurrence a minute ago.
+    then = time.gmtime(time.time() - 60)
+    lines = [["/period", "--once-per", "1d", "--offset", f"{(int(time.time()) - 3600) % 86400}s"],
+             ["/calendar", "--cron", f"{then.tm_min} {then.tm_hour} * * *"]]
+
+    def calls(members: list[Member], *flags: str) -> list[int]:
+        return [typed(members, "lock", *line, *flags, "--", "true").returncode for line in lines]
+
+    equal(calls(old), [0, 0], "the first calls")
+    kill(old)
+    new = [restored("d").start().at_highest_level()]
+    equal(calls(new), [124, 124], "the same calls after the takeover")
+    equal(typed(new, "doctor").stdout.count("[schedule_failed]"), 2, "the lost runs that the doctor reports")
+    equal(calls(new, "--retry") + calls(new, "--retry"), [0, 0, 124, 124], "the retries")
+
+
 CLIENT = """
 import concord, time
 with concord.Client() as client:
@@ -230,4 +248,5 @@ CASES = [
     a_takeover_needs_a_purpose_and_waits_for_the_old_cluster, old_members_that_start_serve_nothing,
     running_members_stop_when_the_link_returns, of_two_successors_the_later_wins, a_drill_or_a_stranger_stops_nobody,
     an_expired_token_returns_neither_by_a_restore_nor_by_an_outage, clients_never_return_while_the_link_is_cut,
+    a_scheduled_run_since_the_backup_is_repeated_only_by_a_retry,
 ]

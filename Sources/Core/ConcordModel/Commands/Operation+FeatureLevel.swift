@@ -13,6 +13,7 @@ extension Operation {
         case .lease(.grant(_, let process)) where !process.isEmpty: ModelLimits.holdersFeatureLevel
         case .lease(.evict): ModelLimits.holdersFeatureLevel
         case .lease(.prolong): ModelLimits.leaseDeadlinesFeatureLevel
+        case .lock(.schedule(let operation)) where operation.takeoverTime != nil: ScheduleLimits.takeoversFeatureLevel
         case .lock(.schedule(.startOccurrence)): ScheduleLimits.calendarsFeatureLevel
         case .lock(.schedule): ScheduleLimits.featureLevel
         case .service(.machine(let operation)): operation.featureLevel

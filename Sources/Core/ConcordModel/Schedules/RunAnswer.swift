@@ -63,4 +63,5 @@ package enum NamedRunRule: UInt64, Sendable {
     case inFuture = 2
     case beforeRecords = 3
     case hasRun = 4
+    case beforeTakeover = 5
 }

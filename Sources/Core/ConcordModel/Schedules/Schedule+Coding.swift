@@ -14,16 +14,18 @@ extension ScheduleOperation {
 
     func encodeBody(into writer: inout ByteWriter) {
         precondition(lock.count <= ScheduleLimits.pathBytesMax, "the path of a schedule is too long to encode")
+        let takeoverFlag: UInt16 = takeoverTime == nil ? 0 : 4
+        defer { if let takeoverTime { writer.write(time: takeoverTime) } }
         switch self {
         case .start(let start):
-            writer.write(UInt16((start.retries ? 1 : 0) | (start.callerTime == nil ? 0 : 2)))
+            writer.write(UInt16((start.retries ? 1 : 0) | (start.callerTime == nil ? 0 : 2)) | takeoverFlag)
             writer.write(key: lock)
             writer.write(start.lease.rawValue)
             start.schedule.encode(into: &writer)
             writer.write(time: start.leaderTime)
             if let time = start.callerTime { writer.write(time: time) }
         case .startOccurrence(let start):
-            writer.write(UInt16(start.retries ? 1 : 0))
+            writer.write(UInt16(start.retries ? 1 : 0) | takeoverFlag)
             writer.write(key: lock)
             start.encode(into: &writer)
         case .finish(let finish):
@@ -39,7 +41,7 @@ extension ScheduleOperation {
     }
 
     init(kind: UInt8, decoding reader: inout ByteReader) throws(ByteError) {
-        let flags = try Operation.readFlags(&reader, known: kind == 61 ? 0 : kind == 62 ? 1 : 3)
+        let flags = try Operation.readFlags(&reader, known: kind == 59 ? 7 : kind == 60 ? 3 : kind == 62 ? 5 : 0)
         let lock = Key(try reader.readBytes(limit: ScheduleLimits.pathBytesMax))
         switch kind {
         case 59:
@@ -47,13 +49,17 @@ extension ScheduleOperation {
                 lock: lock, lease: LeaseID(reader.readUInt64()), schedule: Schedule(decoding: &reader),
                 retries: flags & 1 != 0, leaderTime: reader.readTime(within: ScheduleLimits.timeMax))
             if flags & 2 != 0 { start.callerTime = try reader.readTime(within: ScheduleLimits.timeMax) }
+            if flags & 4 != 0 { start.takeoverTime = try reader.readTime(within: ScheduleLimits.timeMax) }
             self = .start(start)
         case 60:
             self = .finish(
                 try RunFinish(
                     lock: lock, lease: LeaseID(reader.readUInt64()), token: Revision(reader.readUInt64()),
                     hasSucceeded: flags & 1 != 0, exitCode: flags & 2 == 0 ? nil : reader.readUInt8()))
-        case 62: self = .startOccurrence(try OccurrenceStart(lock, retries: flags == 1, decoding: &reader))
+        case 62:
+            var start = try OccurrenceStart(lock, retries: flags & 1 != 0, decoding: &reader)
+            if flags & 4 != 0 { start.takeoverTime = try reader.readTime(within: ScheduleLimits.timeMax) }
+            self = .startOccurrence(start)
         default: self = .forget(lock)
         }
     }

@@ -3,6 +3,8 @@ package enum ScheduleLimits {
     package static let featureLevel: UInt16 = 5
     /// The feature level that introduces calendars, runs for a named time, and the report of two lines on one lock.
     package static let calendarsFeatureLevel: UInt16 = 6
+    /// The feature level from which a run that was due before a takeover counts as lost.
+    package static let takeoversFeatureLevel: UInt16 = 7
     /// Each schedule has its series in `/metrics`, and one reply lists them all.
     package static let schedulesMax: UInt64 = 1000
     /// The path is a label of those series.

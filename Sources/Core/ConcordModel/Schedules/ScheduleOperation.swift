@@ -17,6 +17,14 @@ package enum ScheduleOperation: Equatable, Sendable {
         case .forget(let lock): lock
         }
     }
+
+    var takeoverTime: Int64? {
+        switch self {
+        case .start(let start): start.takeoverTime
+        case .startOccurrence(let start): start.takeoverTime
+        case .finish, .forget: nil
+        }
+    }
 }
 
 package struct RunStart: Equatable, Sendable {
@@ -29,6 +37,8 @@ package struct RunStart: Equatable, Sendable {
     package var callerTime: Int64?
     /// The leader's wall clock. The leader fills it in when it proposes the command.
     package var leaderTime: Int64
+    /// When this cluster took over from another, which may have started any run up to then. The leader fills it in.
+    package var takeoverTime: Int64?
 
     package init(
         lock: Key, lease: LeaseID, schedule: Schedule, retries: Bool = false, callerTime: Int64? = nil,
@@ -58,8 +68,9 @@ package struct OccurrenceStart: Equatable, Sendable {
     package var after: Int64?
     /// The receiving member fills this in for a calendar.
     package var excerpt = CalendarExcerpt()
-    /// The leader fills this in.
+    /// The leader fills these in, as for `RunStart`.
     package var leaderTime: Int64 = 0
+    package var takeoverTime: Int64?
 
     package init(lock: Key, lease: LeaseID, timetable: Timetable, retries: Bool = false, callerTime: Int64? = nil) {
         self.lock = lock
@@ -88,14 +99,18 @@ package struct RunFinish: Equatable, Sendable {
 
 extension Operation {
     /// Returns the operation with the leader's wall clock in it, if it has a place for that.
-    package func stamped(leaderTime: UInt64) -> Operation {
+    /// - Parameter takeoverTime: is left out while it lies in the future, where it would stop every job.
+    package func stamped(leaderTime: UInt64, takeoverTime: UInt64? = nil) -> Operation {
         let time = min(Int64(clamping: leaderTime), ScheduleLimits.timeMax)
+        let takeover = takeoverTime.flatMap { $0 <= time ? Int64($0) : nil }
         switch self {
         case .lock(.schedule(.start(var start))):
             start.leaderTime = time
+            start.takeoverTime = takeover
             return .lock(.schedule(.start(start)))
         case .lock(.schedule(.startOccurrence(var start))):
             start.leaderTime = time
+            start.takeoverTime = takeover
             return .lock(.schedule(.startOccurrence(start)))
         default: return self
         }
@@ -106,6 +121,7 @@ extension Operation {
         guard case .lock(.schedule(.startOccurrence(var start))) = self else { return stamped(leaderTime: 0) }
         start.excerpt = CalendarExcerpt()
         start.leaderTime = 0
+        start.takeoverTime = nil
         if var calendar = start.timetable.calendar {
             calendar.cronDigest = nil
             calendar.zoneDigest = nil

@@ -88,7 +88,10 @@ extension Replica {
         var command = encoded.decoded
         switch command.operation {
         case .lock:
-            command.operation = command.operation.stamped(leaderTime: wallMilliseconds)
+            let knowsTakeovers = state.featureLevel >= ScheduleLimits.takeoversFeatureLevel
+            command.operation = command.operation.stamped(
+                leaderTime: wallMilliseconds,
+                takeoverTime: knowsTakeovers ? record.clusterID?.lineage.takeoverMilliseconds : nil)
             return EncodedCommand(command)
         case .lease(.evict(let lease, _)): leaseExpiry.willEvict(lease)
         default: proposals.batchedMembershipCommand()

@@ -85,6 +85,9 @@ extension StateMachine {
             guard let entry = ExcerptEntry(request.excerpt, index) else { throw RefusalError(.invalidRequest) }
             try record.admit(&run, at: entry, retries: request.retries)
         }
+        guard request.retries || run.periodStart > request.takeoverTime ?? .min else {
+            throw RefusalError(NamedRunRule.beforeTakeover)
+        }
         var answer = started(run, request)
         guard isFree(request.lock, for: request.lease) else {
             answer.status = .runBlocked
@@ -118,7 +121,14 @@ extension StateMachine {
                 passedOver = request.excerpt.occurrences.last { record.passesOver($0) }
             }
         }
-        if let due, request.lease != OccurrenceStart.noLease, isFree(request.lock, for: request.lease) {
+        if let due, !request.retries, due.occurrence.time <= request.takeoverTime ?? .min {
+            var run = lostRun(for: due.occurrence.time, at: now, change)
+            run.name = due.occurrence.name
+            record.advance(to: run, missed: due.missedCount(in: record))
+            record.add(run, choosesRoom: true)
+            try storeIfThereIsRoom(record, replacing: old, change)
+            answer = due.answer(.runSkipped, at: now, until: coming.occurrence.time)
+        } else if let due, request.lease != OccurrenceStart.noLease, isFree(request.lock, for: request.lease) {
             var run = newRun(under: request.lock, request.lease, for: due.occurrence.time, at: now, change)
             run.name = due.occurrence.name
             record.advance(to: run, missed: due.missedCount(in: record))
@@ -139,7 +149,7 @@ extension StateMachine {
     }
 
     /// In a full state, a change goes unrecorded rather than failing a call that starts nothing.
-    private mutating func storeIfThereIsRoom(
+    mutating func storeIfThereIsRoom(
         _ record: ScheduleRecord, replacing old: ScheduleRecord?, _ change: ChangeContext
     ) throws(RefusalError) {
         if old == nil { try checkShare(of: .schedules) }

@@ -88,17 +88,28 @@ extension StateMachine {
             }
             return answer
         }
-        guard isFree(request.lock, for: request.lease) else { return request.answer(.runBlocked, level: level) }
+        let isLost = !request.retries && period.lowerBound <= request.takeoverTime ?? .min
+        guard isLost || isFree(request.lock, for: request.lease) else {
+            return request.answer(.runBlocked, level: level)
+        }
 
-        let run = newRun(under: request.lock, request.lease, for: period.lowerBound, at: now, change)
+        let run =
+            isLost
+            ? lostRun(for: period.lowerBound, at: now, change)
+            : newRun(under: request.lock, request.lease, for: period.lowerBound, at: now, change)
         var record = old ?? ScheduleRecord(lock: request.lock, timetable: .periods(schedule), began: run.time)
         // Nothing tells when a schedule was changed, so a gap counts only as far as both schedules have missed it.
         var missed = record.missedBefore + (record.hasFailed ? 1 : 0)
         if case .periods(let before) = record.timetable { missed = record.missedCount(of: before, at: run.time) }
-        var answer = request.answer(.runStarted, level: level, run)
+        var answer = isLost ? request.answer(.runSkipped, level: level) : request.answer(.runStarted, level: level, run)
         answer.isConflict = record.change(to: .periods(schedule), at: now, keepsLedger: hasCalendars)
         record.advance(to: run, missed: Swift.min(missed, record.missedCount(of: schedule, at: run.time)))
-        try begin(run, in: record, replacing: old, request.lease, change)
+        if isLost {
+            record.add(run, choosesRoom: true)
+            try storeIfThereIsRoom(record, replacing: old, change)
+        } else {
+            try begin(run, in: record, replacing: old, request.lease, change)
+        }
         return answer
     }
 
@@ -137,6 +148,14 @@ extension StateMachine {
         ScheduledRun(
             token: Revision(locks.locks.record(lock.bytes)?.token ?? change.revision), periodStart: time,
             startedAt: now, clock: clock...clock, process: tree.leases.record(lease)?.process ?? [])
+    }
+
+    /// Stands for a run that the old cluster may have started between its backup and the takeover.
+    func lostRun(for time: Int64, at now: Int64, _ change: ChangeContext) -> ScheduledRun {
+        var run = ScheduledRun(
+            token: Revision(change.revision), periodStart: time, startedAt: now, clock: clock...clock, process: [])
+        run.result = .lost
+        return run
     }
 
     /// Gives the lock to the lease, and stores the record with the run added.

@@ -20,6 +20,7 @@ import Testing
         try cluster.run(.clearAll(discards: false))
         cluster.facts.cluster = .failed("unreachable")
         cluster.facts.positions[.backup("file")] = StoredPosition(cluster: "1", index: 5, revision: 2, epoch: 1)
+        cluster.facts.positions[.clearedLog("a")] = .some(nil)
         return cluster
     }
 
@@ -109,6 +110,15 @@ import Testing
             try cluster.plan(.restore("a", backup: "file", flags: ["--take-over"])) == [
                 .restore(command, on: "a", backup: "file")
             ])
+    }
+
+    @Test func `a restore reads the cleared data only if it is of the backup's cluster, and not if told otherwise`() throws {
+        var cluster = try cleared()
+        for (id, revives, reads) in [("1", false, true), ("1", true, false), ("2", false, false)] {
+            cluster.facts.positions[.clearedLog("a")] = StoredPosition(cluster: id, index: 9, revision: 6, epoch: 1)
+            let steps = try cluster.plan(.restore("a", backup: "file", flags: [], revivesTokens: revives))
+            #expect("\(steps)".contains("--old-data") == reads)
+        }
     }
 
     @Test func `a survivor is refused if another has later writes, but not for an election alone`() throws {

@@ -29,6 +29,8 @@ package struct ClusterRestore: Sendable {
     /// The least distances from the source's revision and epoch.
     package var revisionRaise: UInt64 = 0
     package var epochRaise: UInt64 = 0
+    /// How far the old cluster is known to have got after the source.
+    package var reached: (revision: UInt64, epoch: UInt64) = (0, 0)
 
     package init(member: MemberID, name: String, peerAddress: String, takesOver: Bool, wallMilliseconds: UInt64) {
         self.member = member
@@ -62,11 +64,11 @@ package struct ClusterRestore: Sendable {
         var state = state
         let isSuccessor = source.lineage.takeoverMilliseconds != nil
         let revision = try RestoredCounter.revision.start(
-            above: state.revision.rawValue, isSuccessor: isSuccessor, raise: revisionRaise,
+            above: max(state.revision.rawValue, reached.revision), isSuccessor: isSuccessor, raise: revisionRaise,
             wallMilliseconds: wallMilliseconds)
         // The state's epoch is the term of the last applied entry, so both are raised to the same value.
         let epoch = try RestoredCounter.epoch.start(
-            above: max(state.epoch.rawValue, position.term.rawValue), isSuccessor: false, raise: epochRaise,
+            above: max(state.epoch.rawValue, position.term.rawValue, reached.epoch), isSuccessor: false, raise: epochRaise,
             wallMilliseconds: wallMilliseconds)
         let clock = max(position.clock, state.clock)
         guard clock < BackupLimits.numberMax else { throw .clockTooLarge(clock) }

@@ -36,6 +36,14 @@ extension StateMachine {
         membership.resetForNewCluster(members)
     }
 
+    /// Repeats the revocations that a later state of the same cluster shows.
+    /// - Returns: the ids of the tokens that have lost anything.
+    package mutating func keepRevocations(of later: AccessTable) -> [[UInt8]] {
+        let before = access
+        accessTable.keepRevocations(of: later)
+        return before.tokenIDs.filter { before.token(named: $0) != access.token(named: $0) }
+    }
+
     /// Refuses the tokens that have expired since the backup, and leaves the others only the time that they still have.
     package mutating func resumeTokens(atWallTime milliseconds: UInt64) {
         accessTable.resume(atWallTime: milliseconds, clock: clock)

@@ -194,6 +194,30 @@ def a_scheduled_run_since_the_backup_is_repeated_only_by_a_retry() -> None:
     equal(calls(new, "--retry") + calls(new, "--retry"), [0, 0, 124, 124], "the retries")
 
 
+def a_restore_keeps_the_revocations_in_the_old_data() -> None:
+    old = old_cluster()
+    names = ["kept", "revoked", "rotated", "narrowed"]
+    old[0].concord("role", "set", "idle", "--allow", "kv:read:/other")
+    for name in names:
+        old[0].concord("token", "create", name, "--role", "admin", "--out", f"{name}.token")
+    old[0].concord("snapshot", "save", "later")
+    old[0].concord("token", "revoke", "revoked")
+    old[0].concord("token", "rotate", "rotated", "--overlap", "0s", "--out", "new.token")
+    old[0].concord("token", "update", "narrowed", "--role", "idle")
+    old[0].concord("token", "create", "planted", "--role", "admin", "--out", "planted.token")
+    kill(old)
+    new = Member("d", flags=secret("first")).with_certificate()
+    report = run(*restore_words(new, "--drill", "--old-data", "a", source="later"))
+    check("since the backup: narrowed revoked rotated\n" in report and "as in the backup: admin kept\n" in report, report)
+    new.token = old[0].token
+    new.start()
+    secrets = [Path(f"{name}.token").read_text().strip() for name in [*names, "new", "planted"]]
+    statuses = [new.ask("GET", "/v1/kv/site", headers={"Authorization": f"Bearer {one}"}).status for one in secrets]
+    equal(statuses, [200, 401, 401, 403, 401, 401], "what the tokens get")
+    new.stop()
+    check("is of the cluster" in run(*restore_words(Member("e"), "--drill", "--old-data", "d"), code=78), "other data")
+
+
 CLIENT = """
 import concord, time
 with concord.Client() as client:
@@ -248,5 +272,5 @@ CASES = [
     a_takeover_needs_a_purpose_and_waits_for_the_old_cluster, old_members_that_start_serve_nothing,
     running_members_stop_when_the_link_returns, of_two_successors_the_later_wins, a_drill_or_a_stranger_stops_nobody,
     an_expired_token_returns_neither_by_a_restore_nor_by_an_outage, clients_never_return_while_the_link_is_cut,
-    a_scheduled_run_since_the_backup_is_repeated_only_by_a_retry,
+    a_scheduled_run_since_the_backup_is_repeated_only_by_a_retry, a_restore_keeps_the_revocations_in_the_old_data,
 ]

@@ -11,6 +11,7 @@ internal import ConcordStorage
 enum RestoreCommand {
     struct Options: Sendable {
         var file: String
+        var oldData: String?
         var directory: String
         var name: String
         var peerAddress: String
@@ -27,15 +28,18 @@ enum RestoreCommand {
         SignalSource.ignoreFileSizeLimit()
         do throws(OfflineFailure) {
             // Read the whole source first, so that a corrupt backup leaves no directory behind.
-            let source =
+            var source =
                 isDirectory(options.file)
                 ? try StoppedDirectory.content(of: options.file) : try read(options.file)
+            var later: OldData?
+            if let path = options.oldData { later = try OldData(in: path, after: source) }
+            let revoked = later?.access.map { source.state.keepRevocations(of: $0) } ?? []
             let lock = try lockedDirectory(options.directory)
             let id = MemberID(SystemRandom.uint128())
-            let security = RestoredSecurity(source.state)
+            let security = RestoredSecurity(source.state, revoked: revoked)
             let old = options.takesOver ? OldCluster(source) : nil
             if let old { try old.awaitEnd(for: options.leaseWait ?? old.leaseWait) }
-            let summary = try make(source, id, options)
+            let summary = try make(source, later, id, options)
             if let old { try record(old, in: options.directory) }
             withExtendedLifetime(lock) { report(summary, id, options, security) }
             return .success
@@ -120,13 +124,14 @@ enum RestoreCommand {
     }
 
     private static func make(
-        _ source: consuming RestoreSource, _ id: MemberID, _ options: Options
+        _ source: consuming RestoreSource, _ later: OldData?, _ id: MemberID, _ options: Options
     ) throws(OfflineFailure) -> BackupSummary {
         var restoration = ClusterRestore(
             member: id, name: options.name, peerAddress: options.peerAddress, takesOver: options.takesOver,
             wallMilliseconds: SystemClock.wallMilliseconds())
         restoration.revisionRaise = options.revisionRaise
         restoration.epochRaise = options.epochRaise
+        if let later { restoration.reached = later.reached }
         let disk: FileDisk
         do throws(DiskError) {
             disk = try FileDisk(path: options.directory)

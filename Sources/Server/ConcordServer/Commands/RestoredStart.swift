@@ -8,6 +8,9 @@ internal import ConcordText
 /// What a restored state says about the security and the members of its cluster.
 struct RestoredSecurity {
     let hasTokens: Bool
+    /// The ids of the tokens that are as in the source, and of those that have lost a secret or a role since.
+    let revived: [String]
+    let revoked: [String]
     /// Whether a member advertised an `https` URL.
     let hadTLS: Bool
     /// One line for each token or previous secret whose time to live resumes, because its expiry has no date.
@@ -15,8 +18,11 @@ struct RestoredSecurity {
     /// The roles and priorities, which the new cluster does not inherit. `concord-deploy` reads these lines.
     let places: [String]
 
-    init(_ state: StateMachine) {
+    init(_ state: StateMachine, revoked: [[UInt8]]) {
         hasTokens = state.isAccessEnabled
+        let changed = Set(revoked)
+        revived = state.access.tokenIDs.filter { !changed.contains($0) }.map { String(decoding: $0, as: UTF8.self) }
+        self.revoked = revoked.map { String(decoding: $0, as: UTF8.self) }
         hadTLS = state.members.members.contains { $0.info?.clientURL.hasPrefix("https:") == true }
         var lines: [String] = []
         for token in state.access.tokenIDs.compactMap(state.access.token(named:)) {
@@ -100,7 +106,12 @@ struct RestoredStart: Sendable {
         }
         guard security.hasTokens else { return lines }
         lines.append("TOKEN is a file with a token that has the right cluster:admin.")
-        lines.append("The backup's tokens work again: repeat every revocation and rotation since it was made.")
+        if !security.revoked.isEmpty {
+            lines.append("Revoked, rotated or narrowed since the backup: \(security.revoked.joined(separator: " "))")
+        }
+        if !security.revived.isEmpty {
+            lines.append("Tokens that work as in the backup: \(security.revived.joined(separator: " "))")
+        }
         guard !security.resumed.isEmpty else { return lines }
         return lines + ["These work for the time that they had left then, even if they have expired since:"]
             + security.resumed

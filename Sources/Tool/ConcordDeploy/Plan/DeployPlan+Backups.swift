@@ -48,7 +48,7 @@ extension DeployPlan {
         try known(facts.positions[question], question)
     }
 
-    mutating func restore(_ name: String, backup: String?, flags: [String]) throws(DeployStop) {
+    mutating func restore(_ name: String, backup: String?, flags: [String], revivesTokens: Bool) throws(DeployStop) {
         if let backup, try position(.backup(backup)) == nil { throw .refused("\(backup) cannot be restored") }
         for member in names where try reachable(member)?.hasData == true {
             throw .refused("\(member) still has its data: run 'concord-deploy clear --all' first")
@@ -61,7 +61,10 @@ extension DeployPlan {
             throw .refused("\(name) lacks its name or its peer address: run 'concord-deploy install \(name)'")
         }
         let source = backup == nil ? MachineProtocol.clearedData : "-"
-        let words = ["restore", "--from", source, "--name", own, "--peer-listen", peer] + flags
+        var words = ["restore", "--from", source, "--name", own, "--peer-listen", peer] + flags
+        if let backup, !revivesTokens, try position(.clearedLog(name))?.cluster == position(.backup(backup))?.cluster {
+            words += ["--old-data", MachineProtocol.clearedData]
+        }
         steps.append(.restore(MachineCommand(words, data: try target.data(of: name)), on: name, backup: backup))
     }
 
@@ -112,6 +115,7 @@ extension DeployPlan {
             }
         }
         try writeEndpoints()
-        steps.append(.say(text.split(separator: "\n").prefix(5).joined(separator: "\n")))
+        let lines = text.split(separator: "\n")
+        steps.append(.say((lines.prefix(5) + lines.filter { $0.hasPrefix("Revoked") }).joined(separator: "\n")))
     }
 }

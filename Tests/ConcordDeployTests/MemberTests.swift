@@ -112,7 +112,9 @@ import Testing
             ])
     }
 
-    @Test func `a restore reads the cleared data only if it is of the backup's cluster, and not if told otherwise`() throws {
+    @Test func `a restore reads the cleared data only if it is of the backup's cluster, and not if told otherwise`()
+        throws
+    {
         var cluster = try cleared()
         for (id, revives, reads) in [("1", false, true), ("1", true, false), ("2", false, false)] {
             cluster.facts.positions[.clearedLog("a")] = StoredPosition(cluster: id, index: 9, revision: 6, epoch: 1)

@@ -68,7 +68,8 @@ package struct ClusterRestore: Sendable {
             wallMilliseconds: wallMilliseconds)
         // The state's epoch is the term of the last applied entry, so both are raised to the same value.
         let epoch = try RestoredCounter.epoch.start(
-            above: max(state.epoch.rawValue, position.term.rawValue, reached.epoch), isSuccessor: false, raise: epochRaise,
+            above: max(state.epoch.rawValue, position.term.rawValue, reached.epoch), isSuccessor: false,
+            raise: epochRaise,
             wallMilliseconds: wallMilliseconds)
         let clock = max(position.clock, state.clock)
         guard clock < BackupLimits.numberMax else { throw .clockTooLarge(clock) }

@@ -73,6 +73,11 @@ package struct StateMachine: Sendable {
     /// The oldest revision whose events are all retained; `revision + 1` if all events have been evicted.
     package var historyFloor: Revision { Revision(tree.history.floor) }
 
+    /// When a key of any protocol was last changed, since 1970; `nil` if the history is empty.
+    package var lastChangeWallMilliseconds: UInt64? {
+        tree.history.events.count == 0 ? nil : tree.history.events.read(tree.history.next - 1) { $0.wallMilliseconds }
+    }
+
     /// A running count of events, used to measure how much work a command did.
     package var eventsMade: UInt64 { tree.history.next }
 

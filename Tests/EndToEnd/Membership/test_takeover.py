@@ -8,6 +8,7 @@ import time
 from pathlib import Path
 from typing import Any
 
+from advice import curing, doctor_of
 from launcher import (
     ENVIRONMENT,
     PROGRAMS,
@@ -77,6 +78,7 @@ def a_takeover_needs_a_purpose_and_waits_for_the_old_cluster() -> None:
     check("still has a quorum" in run(*restore_words(new, "--take-over"), code=73), "the old quorum is ignored")
     kill(old[:2])
     until(lambda: not old[2].is_ready(), "the survivor has no quorum")
+    until(lambda: "s ago." in typed(old[2:], "doctor").stdout, "the doctor says how old the survivor's data is")
     began = time.monotonic()
     run(*restore_words(new, "--take-over"))
     check(time.monotonic() - began >= 15, "a lease that the backup lacks may still last")
@@ -120,7 +122,8 @@ def running_members_stop_when_the_link_returns() -> None:
     stop_for_good(old)
     joiner = Member("e", flags=[*secret("third"), "--join", new.url, "--join-token-file", "admin.token"])
     joiner.token = new.token
-    equal(joiner.with_certificate().start().value("/site"), b"old", "what a member that joins the successor reads")
+    with curing(doctor_of([new]), "one_voter", "--join"):
+        equal(joiner.with_certificate().start().value("/site"), b"old", "what a member that joins the successor reads")
 
 
 def of_two_successors_the_later_wins() -> None:

@@ -163,7 +163,8 @@ extension Problem {
                 case .otherTimetable: "this lock has no records of that schedule, so that run may have started before"
                 case .inFuture: "that time has not come yet"
                 case .hasRun: "a run for that time has started before; only one without a success can be retried"
-                case .beforeTakeover: "the old cluster may have run that time before the takeover; only a retry starts it"
+                case .beforeTakeover:
+                    "the old cluster may have run that time before the takeover; only a retry starts it"
                 case .beforeRecords, nil:
                     "the records do not reach back to that time, so its run may have started before"
                 }

@@ -1,5 +1,6 @@
 package import ConcordAPI
 import ConcordModel
+import ConcordRaft
 package import ConcordReplica
 import ConcordState
 
@@ -67,8 +68,12 @@ package struct Diagnosis {
             )
         }
         if let reason = status.leaderlessReason {
+            let age = state.lastChangeWallMilliseconds.map { wallMilliseconds - min($0, wallMilliseconds) }
             add(
-                "no_leader", .error, "\(status.name) knows no leader, so nothing can be written: \(reason).",
+                "no_leader", .error,
+                "\(status.name) knows no leader, so nothing can be written: \(reason)."
+                    + (age.map { " The latest change of a key that it has applied was \(Diagnosis.span($0)) ago." }
+                        ?? ""),
                 advice: "Start the members that are down, and check that they reach each other's peer ports.")
         }
         if status.agreement == .divided {
@@ -87,6 +92,10 @@ package struct Diagnosis {
             add(
                 "two_voters", .warning, "The cluster has two voters, so the failure of either one stops it.",
                 advice: "Start a third with --join: docs/guides/runbooks/resize.md.")
+        } else if members.count(where: \.isVoter) == 1, status.clusterID?.lineage.takeoverMilliseconds != nil {
+            add(
+                "one_voter", .notice, "The restored cluster has one voter, whose failure would stop it.",
+                advice: "Start two more with --join: docs/guides/runbooks/resize.md.")
         }
     }
 

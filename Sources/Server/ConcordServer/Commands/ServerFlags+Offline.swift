@@ -50,7 +50,10 @@ extension ServerFlags {
             DIR must be empty or missing. Give either --take-over or --drill. A takeover is refused while the old \
             cluster answers with a quorum. Old members that return later stop as soon as they meet the new cluster.
             """,
-        flags: [from, oldData, takeOver, drill, leaseWait, data, newName, peerListen, advertisePeer, raiseRevision, raiseEpoch],
+        flags: [
+            from, oldData, takeOver, drill, leaseWait, data, newName, peerListen, advertisePeer, raiseRevision,
+            raiseEpoch,
+        ],
         examples: [
             .init("restore --drill --from monday.snapshot --data ./drill", "a copy on this machine"),
             .init(
@@ -105,7 +108,8 @@ extension ServerFlags {
         let start = RestoredStart(
             listen: listen, advertised: arguments[advertisePeer], name: arguments[newName], data: arguments[data])
         return RestoreCommand.Options(
-            file: arguments[from], oldData: arguments[oldData], directory: arguments[data], name: arguments[newName], peerAddress: "\(address)",
+            file: arguments[from], oldData: arguments[oldData], directory: arguments[data], name: arguments[newName],
+            peerAddress: "\(address)",
             takesOver: arguments[takeOver], leaseWait: arguments[leaseWait],
             revisionRaise: UInt64(arguments[raiseRevision] ?? 0), epochRaise: UInt64(arguments[raiseEpoch] ?? 0),
             start: start)

@@ -44,7 +44,9 @@ package struct StopVerdict: Encodable, Equatable {
         }
         let left = StopVerdict.connected(fit, cuts: cuts)
         let obstacle = report.findings.first {
+            // A member that starts may meet a copy before its original, so a copy of any member counts.
             ["cannot_restart", "directory_removed"].contains($0.id) && $0.subject == leaving.name
+                || $0.id == "member_copied"
         }
         member = leaving.name
         mayStop =

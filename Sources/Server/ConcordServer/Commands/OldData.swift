@@ -1,3 +1,4 @@
+internal import ConcordDrivers
 internal import ConcordModel
 internal import ConcordRaft
 internal import ConcordState

@@ -11,7 +11,7 @@ extension ServerFlags {
             "the backup: a file written by 'concord snapshot save', '-' for standard input, or the data directory of "
             + "a stopped member")
     static let oldData = OptionalFlag(
-        "old-data", .path,
+        "old-data", .path(),
         help: "the data directory of a stopped member of the old cluster; what its tokens have lost since the backup "
             + "stays lost")
     static let newName = Flag(

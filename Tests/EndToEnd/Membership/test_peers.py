@@ -41,8 +41,8 @@ def drill(members: Sequence[Member]) -> None:
     equal((joiner.process.returncode, len(joiner.events("join_refused"))), (78, 1), "the end of the renamed copy")
     until(lambda: serve() and doctor(members).count("[member_copied]") == 3, lambda: doctor(members))
     equal(gauge(members[0], "concord_raft_term"), term, "the term")
-    verdict = doctor(members, "--stop c")
-    check(verdict.startswith("No, do not stop c: A copy"), f"beside the copies, the doctor says: {verdict}")
+    verdict = doctor(members, "--stop z")
+    check(verdict.startswith("No, do not stop z: A copy"), f"beside the copies, the doctor says: {verdict}")
     findings = doctor_of(members)
     with curing(findings, "member_copied", "Stop the copy"):
         for member in copies:

@@ -200,7 +200,7 @@ def a_scheduled_run_since_the_backup_is_repeated_only_by_a_retry() -> None:
 def a_restore_keeps_the_revocations_in_the_old_data() -> None:
     old = old_cluster()
     names = ["kept", "revoked", "rotated", "narrowed"]
-    old[0].concord("role", "set", "idle", "--allow", "kv:read:/other")
+    old[0].concord("role", "set", "idle", "--allow", "kv:read:/other/")
     for name in names:
         old[0].concord("token", "create", name, "--role", "admin", "--out", f"{name}.token")
     old[0].concord("snapshot", "save", "later")

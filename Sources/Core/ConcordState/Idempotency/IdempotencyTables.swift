@@ -205,8 +205,9 @@ struct IdempotencyTables: Sendable {
     private func recall(sharing place: inout Place) -> LookupResult? {
         let name = place.name
         var (cursor, isUsed, isUsedByCaller) = (outcomes.seek(name), false, false)
-        while let record = outcomes.record(at: cursor), record.key.starts(with: name),
-            record.key.count == name.count || record.key[name.count] == 0
+        while let record = outcomes.record(at: cursor), record.key.count >= name.count,
+            record.key.count == name.count || record.key[name.count] == 0,
+            ByteOrder.compare(record.key, name.count, name, name.count) == 0
         {
             if record.operationHash == place.hash { return .known(record.outcome) }
             isUsed = true

@@ -21,6 +21,7 @@ extension Replica {
             status = StatusView(id: record.id, name: record.name, boot: record.boot)
         }
         fill(&status, raftPosition)
+        if gate.isCatchingUp || !reads.hasCaughtUp { followLogEnd(&gate) }
         gate.isCatchingUp = !reads.hasCaughtUp
         guard state.isAccessEnabled || gate.isEnabled else { return }
         if gate.isEnabled, gate.version == state.accessVersion { gate.clock = accessClock } else { renew(&gate) }

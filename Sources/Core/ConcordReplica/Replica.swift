@@ -73,6 +73,8 @@ package struct Replica: Sendable {
     var readProbe: ReadProbe
     var positionReads: PositionReads
     var logBackup: LogBackup?
+    /// Known only during a long outage, and used only until the member has caught up.
+    var logEndAccess: LogEndAccess?
 
     // Leases and locks.
     var keepAlives: KeepAliveTable
@@ -234,6 +236,7 @@ package struct Replica: Sendable {
             if peers.dropSilentNonMembers(now: self.now) { effects.targets = targets }
             askWhetherMember()
             lookForMovedMembers()
+            if !isLongOutage { logEndAccess = nil }
             beginLogBackup()
             if self.now >= stalls.nextCheck { reportStalledMembers() }
         }

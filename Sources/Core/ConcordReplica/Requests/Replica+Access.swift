@@ -15,6 +15,7 @@ package struct AccessGate: Sendable {
     package internal(set) var clock: UInt64 = 0
     /// Whether the member has restarted and may not know yet that access control is on.
     package internal(set) var isCatchingUp = false
+    var logEnd: LogEndAccess?
 
     package init() {}
 
@@ -22,6 +23,15 @@ package struct AccessGate: Sendable {
 
     /// Changes whenever a token or role does.
     package fileprivate(set) var version: UInt128 = 0
+
+    /// The gate by all entries that the member has, also those that wait for a leader to be applied. It suits only
+    /// requests that read nothing from the state.
+    package var ofWholeLog: AccessGate {
+        guard let table = logEnd?.table, table.isEnabled else { return self }
+        var gate = self
+        (gate.table, gate.version, gate.isEnabled) = (table, table.digest, true)
+        return gate
+    }
 
     /// Whether the roles let a caller without a token write anything.
     package var allowsAnonymousWrites: Bool { table?.allowsAnonymousWrites ?? true }
@@ -48,11 +58,16 @@ extension Replica {
     package var accessGate: AccessGate {
         var gate = AccessGate()
         gate.isCatchingUp = !reads.hasCaughtUp
+        followLogEnd(&gate)
         if state.isAccessEnabled {
             (gate.table, gate.version, gate.clock) = (state.access, state.access.digest, accessClock)
             gate.isEnabled = true
         }
         return gate
+    }
+
+    @inline(never) func followLogEnd(_ gate: inout AccessGate) {
+        gate.logEnd = reads.hasCaughtUp || raftStatus.leader != nil ? nil : logEndAccess
     }
 
     // MARK: Time

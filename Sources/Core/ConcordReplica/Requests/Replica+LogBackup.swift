@@ -7,10 +7,15 @@ import ConcordStorage
 /// A backup in progress that replays the whole local log onto a copy of the state.
 struct LogBackup: Sendable {
     @Indirect var replay: LogReplay
-    /// The requests waiting for this backup.
+    /// The requests waiting for this backup. There may be none if it is made only to learn the tokens.
     var reads: [PendingRead]
     /// Whether the next entry is being read from disk.
     var awaitsDisk = false
+}
+
+/// The tokens and roles after the last entry of the local log.
+struct LogEndAccess: Sendable {
+    @Indirect var table: AccessTable
 }
 
 extension PendingRead {
@@ -21,12 +26,19 @@ extension PendingRead {
 
 // Local backups without a leader. Unapplied entries may have been acknowledged by a leader that is now permanently
 // lost, so the backup includes all of them. It may therefore also contain unacknowledged writes.
+//
+// A member that has restarted without a leader has applied only its snapshot. The same replay tells it the tokens since
+// then, by which it answers those who ask what is wrong with it.
 
 extension Replica {
+    private var lacksLatestTokens: Bool {
+        !reads.hasCaughtUp && logEndAccess == nil && appliedIndex < raft?.lastIndex ?? .zero
+    }
+
     mutating func beginLogBackup() {
         guard raft != nil, logBackup == nil, isLongOutage, !isStateDiverged else { return }
         let waiting = reads.remove(where: \.isLocalBackup)
-        guard !waiting.isEmpty else { return }
+        guard !waiting.isEmpty || lacksLatestTokens else { return }
         logBackup = LogBackup(replay: LogReplay(state: state, index: appliedIndex), reads: waiting)
     }
 
@@ -34,7 +46,7 @@ extension Replica {
     mutating func continueLogBackup() {
         guard var backup = logBackup.take() else { return }
         defer { if logBackup == nil { release(backup) } }
-        guard !backup.reads.isEmpty, let raft else { return }
+        guard !backup.reads.isEmpty || lacksLatestTokens, let raft else { return }
         guard raftStatus.leader == nil else {
             // There is a leader again, so fall back to a normal backup of committed state.
             for read in backup.reads { reads.append(read) }
@@ -53,6 +65,7 @@ extension Replica {
                     commands += try backup.replay.apply(entry)
                 } catch {
                     for read in backup.reads { reply(read.request, .failed(.recovering)) }
+                    logEndAccess = LogEndAccess(table: backup.replay.state.access)
                     return
                 }
             }
@@ -69,6 +82,7 @@ extension Replica {
 
     private mutating func answer(_ backup: LogBackup) {
         let (state, index) = (backup.replay.state, backup.replay.index)
+        logEndAccess = LogEndAccess(table: state.access)
         for read in backup.reads {
             guard let cluster = record.clusterID, index > .zero, let base = raft?.base(at: index) else {
                 reply(read.request, .failed(.recovering))

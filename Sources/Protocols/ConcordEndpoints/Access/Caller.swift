@@ -27,7 +27,7 @@ extension Endpoints {
         _ request: HTTPRequest, _ parameters: QueryParameters, to right: RouteRight, _ caller: Caller,
         _ localMember: LocalMember
     ) throws(Problem) -> EndpointDecision? {
-        let isLocked = settings.requiresTokens && !localMember.access.isEnabled
+        var isLocked = settings.requiresTokens && !localMember.access.isEnabled
         var denial: AccessDenial?
         switch right {
         case .open: return nil
@@ -45,7 +45,9 @@ extension Endpoints {
             if denial != nil, !isFromLog, !caller.isAfterBarrier { return barrier(before: request, parameters) }
         case .inState: break
         case .onMember(let scope, let level):
-            denial = localMember.access.denial(of: Right(scope, level), to: caller.principal)
+            let access = localMember.access.ofWholeLog
+            if access.isEnabled { isLocked = false }
+            denial = access.denial(of: Right(scope, level), to: caller.principal)
         case .adminSocket:
             guard caller.principal.kind == .local else {
                 throw Problem(.forbidden, "this works only on a member's admin socket; run 'concord token init' there")

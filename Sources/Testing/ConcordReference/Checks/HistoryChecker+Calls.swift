@@ -71,7 +71,11 @@ extension HistoryChecker {
     private func window(of call: APICall) -> ClosedRange<Int> {
         let (request, last) = (call.request, call.ended.index)
         // Without a leader, a local backup includes entries that commit only later, and takes its rights from them.
-        if request.readsOwnState { return 0...(request.template == "/v1/snapshot" ? versions.count - 1 : last) }
+        // So do the rights for what a member says of itself.
+        if request.readsOwnState {
+            let isOfWholeLog = request.template == "/v1/snapshot" || call.response?.headers["concord-leader"] == nil
+            return 0...(isOfWholeLog ? versions.count - 1 : last)
+        }
         let first =
             request["consistency"] == "local"
             ? call.sent.localIndex : max(call.sent.index, call.previous?.position ?? 0)
@@ -96,7 +100,10 @@ extension HistoryChecker {
             model.clock = clock
             for variant in variants(of: call, through: index) {
                 var trial = model
-                var reply = trial.denial(of: variant) ?? trial.serve(variant)
+                let hasLaterRight =
+                    request.readsOwnState && response.status == 200 && response.headers["concord-leader"] == nil
+                    && versions[index...].contains { $0.denial(of: variant) == nil }
+                var reply = (hasLaterRight ? nil : trial.denial(of: variant)) ?? trial.serve(variant)
                 if !namesState { reply.revision = nil }
                 if !trial.commits.isEmpty || trial.settings != model.settings || trial.quotas != model.quotas {
                     expected.append("a write in the log")

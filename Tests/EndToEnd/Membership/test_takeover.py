@@ -122,7 +122,8 @@ def running_members_stop_when_the_link_returns() -> None:
     stop_for_good(old)
     joiner = Member("e", flags=[*secret("third"), "--join", new.url, "--join-token-file", "admin.token"])
     joiner.token = new.token
-    with curing(doctor_of([new]), "one_voter", "--join"):
+    doctor = doctor_of([new])
+    with curing(doctor, "one_voter", "--join"):
         equal(joiner.with_certificate().start().value("/site"), b"old", "what a member that joins the successor reads")
 
 

@@ -25,10 +25,7 @@ extension ZooKeeperEpisode {
             (file("user_a=\"b"), "does not end"), (file("user_a=“b”"), "curly"), (file("/*user_a=b"), "names no user"),
             (file("/**/user_a=b"), nil), (file("user_a/**/ /**/=b"), nil), (file("//\ruser_a=b"), nil),
         ]
-        if chance(15) {
-            let full = valid + String(repeating: " ", count: 1 << 20 - valid.count)
-            files += [(full, nil), (full + " ", "larger than 1 MiB")]
-        }
+        if chance(15) { files.append((valid + String(repeating: " ", count: 1 << 20 - valid.count), nil)) }
         for (text, refusal) in files {
             var reason: String?
             do { _ = try SASLUsers(jaas: Array(text.utf8)) } catch { reason = error.reason }

@@ -212,7 +212,8 @@ def a_restore_keeps_the_revocations_in_the_old_data() -> None:
     kill(old)
     new = Member("d", flags=secret("first")).with_certificate()
     report = run(*restore_words(new, "--drill", "--old-data", "a", source="later"))
-    check("since the backup: narrowed revoked rotated\n" in report and "as in the backup: admin kept\n" in report, report)
+    check("since the backup: narrowed revoked rotated\n" in report, report)
+    check("as in the backup: admin kept\n" in report, report)
     new.token = old[0].token
     new.start()
     secrets = [Path(f"{name}.token").read_text().strip() for name in [*names, "new", "planted"]]

@@ -123,10 +123,12 @@ import Testing
     }
 
     @Test func `Ctrl-Z returns the terminal to the shell, and fg resumes the command`() throws {
+        // The command starts no other, because a shell does not stop while its child is stopped between vfork and exec.
         let terminal = try atTerminal(
             """
             set -m
-            concord lock --ttl 5m /db -- sh -c 'touch ready; while [ ! -e end ]; do sleep 0.1; done; exit 4'
+            mkfifo end
+            concord lock --ttl 5m /db -- sh -c 'exec 3<>end; : >ready; read line <&3; exit 4'
             echo $? >stopped
             fg
             echo $? >ended
@@ -134,7 +136,7 @@ import Testing
         try eventually("the command runs") { scripts.hasFile("ready") }
         try type("\\032")
         try eventually("the shell goes on") { try scripts.text("stopped") == "148\n" }
-        #expect(try scripts.run("touch end").code == 0)
+        #expect(try scripts.run("echo >end").code == 0)
         #expect(terminal.exitCode() == 0)
         #expect(try scripts.text("ended") == "4\n")
     }

@@ -151,16 +151,17 @@ final class DamageTrial {
         }
     }
 
-    /// Stops the member with log entries that no snapshot covers. Retries if a late snapshot happens to cover them.
+    /// Stops the member with log entries that no snapshot covers. Retries if a late snapshot happens to cover them, or
+    /// if the member has lagged and so written them in too few groups.
     private func stopAfterSnapshots(_ name: String, at writer: Int) throws {
         for attempt in 0..<5 {
             try writeTail("\(name)\(attempt)-", at: writer)
             image = try stopped()
-            if try DamagePlaces(in: image).isComplete { return }
+            if (try? DamagePlaces(in: image))?.isComplete == true { return }
             try cluster.start(index)
             try cluster.waitUntilReady([index])
         }
-        throw DamageFailure("a snapshot was made each time before the member was stopped")
+        throw DamageFailure("the log never had the groups that the test cases need")
     }
 
     /// Kills the member once its disk has the last write, and has recorded it as the end of the log.

@@ -638,8 +638,8 @@ paths:
         come before its children. If a node fails, nothing changes and the response is its error with its `index`. An
         ephemeral node is never replaced. The body has at most 4 MiB. It needs the right `kv:admin` on every path.
 
-        Only ZooKeeper clients see the metadata and the value of the root, and only they are bound by ACLs. Creating a
-        child raises its parent's `next_sequence`, so send the parent again with `overwrite` after its children.
+        Only ZooKeeper clients see the metadata and the value of the root. Creating a child raises its parent's
+        `next_sequence`, so send the parent again with `overwrite` after its children.
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
@@ -3659,6 +3659,7 @@ components:
         path: {type: string}
         value: {type: [string, "null"], description: The value when it is UTF-8; null when there is none.}
         value_base64: {type: string, contentEncoding: base64}
+        value_hidden: {type: boolean, description: "Takes the place of a value that a ZooKeeper ACL keeps from the caller."}
         kind: {type: string, enum: [persistent, ephemeral, container, ttl]}
         ttl_ms: {type: integer, description: "Only for `ttl` and `container`: the time as it was set, not what is left."}
         revision: {type: integer, description: The revision at which the value was last written.}
@@ -3747,6 +3748,7 @@ components:
         path: {type: string}
         value: {type: [string, "null"]}
         value_base64: {type: string, contentEncoding: base64}
+        value_hidden: {type: boolean, description: "Takes the place of a value that a ZooKeeper ACL keeps from the caller."}
         version: {type: integer, description: "For a deletion, the node's last version."}
         create_revision: {type: integer}
         previous_revision: {type: [integer, "null"], description: The revision of the previous write; null for a new node.}
@@ -4858,6 +4860,7 @@ components:
         roles: {type: array, minItems: 1, maxItems: 16, items: {$ref: "#/components/schemas/AccessName"}}
         ttl: {type: string, pattern: "^(([0-9]+(ms|s|m|h|d))+|never)$", description: The lifetime from now on; at most 87600h.}
         requests_per_second: {type: integer, minimum: 0, maximum: 10000000, description: On each member; 0 for no limit.}
+        trust_earlier: {type: boolean, description: Also accept certificates from before a token for their name was revoked.}
         certificate: {type: string, minLength: 1, maxLength: 256, description: A common name to accept instead of a secret.}
         secret: {$ref: "#/components/schemas/TokenSecret"}
     TokenUpdate:
@@ -4868,6 +4871,7 @@ components:
         roles: {type: array, minItems: 1, maxItems: 16, items: {$ref: "#/components/schemas/AccessName"}}
         ttl: {type: string, pattern: "^(([0-9]+(ms|s|m|h|d))+|never)$", description: The lifetime from now on; at most 87600h.}
         requests_per_second: {type: integer, minimum: 0, maximum: 10000000, description: On each member; 0 for no limit.}
+        trust_earlier: {type: boolean, description: Also accept certificates from before a token for their name was revoked.}
     RotationRequest:
       type: object
       additionalProperties: false
@@ -4889,6 +4893,7 @@ components:
         id: {$ref: "#/components/schemas/AccessName"}
         token: {type: string, description: The new bearer token. It cannot be read again.}
         revision: {type: integer}
+        issued_after_ms: {type: integer, description: "When a token for the same certificate name was last revoked, since 1970. Only later certificates work."}
     Token:
       type: object
       required: [id, roles]

@@ -66,7 +66,7 @@ import Testing
 
     @Test func `a password opens only its own user, until it is changed`() {
         #expect(app != root && logIn("app", "wrong").isEmpty && logIn("nobody", "secret").isEmpty)
-        #expect(logIn("anybody", app) == app)
+        #expect(logIn("anybody", app).isEmpty)
         etcd.call("auth/user/changepw", #"{"name":"app","password":"other"}"#, token: root)
         #expect(etcd.result("kv/range", #"{"key":"YQ=="}"#, token: app) == "invalid auth token")
         #expect(logIn("app", "secret").isEmpty)

@@ -137,7 +137,7 @@ func knownKinds(_ decode: (UInt8) throws(ByteError) -> Void) -> Set<UInt8> {
             "etcd-image",
             "handshake",
             "health-image", "lease-image", "machine-image", "machine-owners-image", "members-image", "operations",
-            "peer-messages",
+            "peer-messages", "revocation-image",
             "schedule-image",
             "shares-image", "state-image",
             "topics-image",

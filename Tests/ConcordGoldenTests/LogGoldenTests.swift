@@ -160,6 +160,11 @@ import Testing
         failure: [.get(.root), .list(.init(key: .root, scope: .subtree, withValues: true, limit: 5))])
 
     private static let digest = [UInt8](repeating: 7, count: 32)
+    private static var trusting: TokenSettings {
+        var settings = TokenSettings()
+        settings.trustsEarlierCertificates = true
+        return settings
+    }
     private static let access: [(name: String, value: ConcordModel.Operation)] = [
         ("initialize access", .access(.initialize(id: [0x74], digest: digest, .keepingAnonymous))),
         ("set a role", .access(.setRole(AccessRole(name: [0x72], rights: [Right(.locks, .admin, Key(text: "/l"))])))),
@@ -174,6 +179,7 @@ import Testing
         ("revoke a token", .access(.revokeToken([0x74]))),
         ("expire tokens", .access(.expire)),
         ("observe the time", .access(.observeTime(milliseconds: 258, isFinal: true))),
+        ("trust earlier certificates", .access(.updateToken(id: [0x74], trusting))),
     ]
 
     private static let zooKeeper: [(name: String, value: ConcordModel.Operation)] = {

@@ -140,6 +140,18 @@ import Testing
         try GoldenFile("access-image").verify(imageOf: Self.accessState, named: "tokens and roles")
     }
 
+    private static var revocationState: StateMachine {
+        var state = accessState
+        for operation in [Operation.raiseFeatureLevel(7), .access(.revokeToken([0x62]))] {
+            _ = state.apply(Command(operation: operation, principal: Principal.local.bytes, wallMilliseconds: 258))
+        }
+        return state
+    }
+
+    @Test func `an image with a revoked certificate matches its golden bytes`() throws {
+        try GoldenFile("revocation-image").verify(imageOf: Self.revocationState, named: "a revoked certificate")
+    }
+
     /// A session, an ephemeral node with an ACL that was written twice, a TTL node and the attributes of the root.
     private static var zooKeeperState: StateMachine {
         var state = StateMachine()
@@ -187,7 +199,7 @@ import Testing
         var kinds: Set<UInt8> = []
         for state in [
             Self.state(level: 3), Self.topicsState, Self.accessState, Self.zooKeeperState, EtcdGoldenTests.state,
-            CapacityGoldenTests.state, CapacityGoldenTests.chargedState,
+            CapacityGoldenTests.state, CapacityGoldenTests.chargedState, Self.revocationState,
         ] {
             var writer = StateImageWriter(state)
             while let record = writer.next(bytes: 1) { kinds.insert(record[0]) }

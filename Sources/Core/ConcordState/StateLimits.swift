@@ -3,7 +3,8 @@ package enum StateLimits {
     /// From this level on, the digest of a large version takes its value in condensed form.
     static let condensedFeatureLevel: UInt16 = 6
     /// From this level on, `apply` checks the right to compact etcd's history, and keeps the anonymous clients of the
-    /// ZooKeeper port from native nodes. Below it, only the member that admits a request does.
+    /// ZooKeeper port from native nodes. Below it, only the member that admits a request does. ACLs also begin to bind
+    /// the writes of the HTTP API here.
     static let narrowRightsFeatureLevel: UInt16 = 7
     /// From this level on, one caller's idempotency key does not conflict with another's.
     static let ownKeysFeatureLevel: UInt16 = 7

@@ -74,7 +74,7 @@ extension StateMachine {
     package func events(
         of subject: WatchSubject, after revision: Revision, limit: Int, bytesMax: Int = .max
     ) -> ([Event], through: Revision) {
-        changes(of: subject, after: revision, limit: limit, bytesMax: bytesMax, as: Tree.event)
+        changes(of: subject, after: revision, limit: limit, bytesMax: bytesMax, as: tree.event)
     }
 
     /// The same in any form, for a caller that needs no copies of the values.
@@ -129,7 +129,7 @@ extension StateMachine {
         for position in first..<tree.history.firstNumber(after: through.rawValue) {
             let event = tree.history.events[position]
             for subject in WatchSubject.all(touchedBy: event.body.key) where subjects.contains(subject) {
-                found[subject, default: []].append(Tree.event(event))
+                found[subject, default: []].append(tree.event(event))
             }
         }
         return found

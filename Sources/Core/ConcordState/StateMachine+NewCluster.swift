@@ -40,7 +40,8 @@ extension StateMachine {
     /// - Returns: the ids of the tokens that have lost anything.
     package mutating func keepRevocations(of later: AccessTable) -> [[UInt8]] {
         let before = access
-        accessTable.keepRevocations(of: later)
+        let remembers = featureLevel >= AccessLimits.revokedCertificatesFeatureLevel
+        accessTable.keepRevocations(of: later, remembersCertificates: remembers)
         return before.tokenIDs.filter { before.token(named: $0) != access.token(named: $0) }
     }
 

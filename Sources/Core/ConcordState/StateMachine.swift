@@ -123,7 +123,9 @@ extension StateMachine {
     package mutating func apply(_ command: Command) -> Outcome {
         defer { removeEmptiedContainers(after: command) }
         switch execute(command, isAnswered: true) {
-        case .outcome(let outcome): return outcome
+        case .outcome(var outcome):
+            if enforcesACLs { hideValues(in: &outcome, of: command) }
+            return outcome
         case .nodeWrite(let done):
             let key = command.operation.namedKey(status: done.status, number: done.number)
             let result = OperationResult(
@@ -206,6 +208,7 @@ extension StateMachine {
         guard let origin = command.origin, let stored = idempotency.origins.stored(for: origin) else { return nil }
         var outcome = replay(stored, of: command.operation)
         outcome.replayed = stored.wasReplay
+        if enforcesACLs { hideValues(in: &outcome, of: command) }
         return outcome
     }
 
@@ -244,6 +247,7 @@ extension StateMachine {
                 throw RefusalError(.featureLevelTooLow, number: UInt64(featureLevel))
             }
             if guards.records.count > 0 || !command.tokens.isEmpty { try checkTokens(command) }
+            if enforcesACLs { try checkACLs(of: command) }
             guard case .put(let put) = command.operation else {
                 return try perform(other: command, change, isAnswered: isAnswered)
             }

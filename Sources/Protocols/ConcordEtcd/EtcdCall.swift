@@ -21,7 +21,8 @@ final class EtcdCall {
     unowned let frontEnd: EtcdFrontEnd
     let method: EtcdMethod
     let channel: Channel
-    let principal: Principal
+    private(set) var principal: Principal
+    private var unknownLogin: Login?
     /// Whether the client wants an error rather than silence from a member without a leader.
     let requiresLeader: Bool
     /// `nil` once the client has gone, or has been sent everything.
@@ -54,11 +55,13 @@ final class EtcdCall {
     private var chargedCalls: MemberPool?
     private var chargedBytes: MemberPool?
 
-    init(_ method: EtcdMethod, as principal: Principal, requiresLeader: Bool, on connection: any EtcdConnection) {
+    init(_ method: EtcdMethod, as credentials: Credentials, requiresLeader: Bool, on connection: any EtcdConnection) {
         frontEnd = connection.frontEnd
         self.method = method
         channel = connection.channel
-        self.principal = principal
+        principal = credentials.principal
+        // A client that logs in again may still send its old login.
+        if method != .authenticate, method != .check { unknownLogin = credentials.unknownLogin }
         self.requiresLeader = requiresLeader
         self.connection = connection
         record = Call(route: method.rawValue)
@@ -136,6 +139,17 @@ final class EtcdCall {
         let isOptional = isOptional && !gateway.member.access.isCatchingUp
         guard !isOptional || gateway.member.isReady else { return withState(body) }
         frontEnd.barriers.append(self, isOptional: isOptional, body)
+    }
+
+    /// Whether the call must wait until this member is sure that it has not merely missed the password of its login.
+    var hasUnknownLogin: Bool { unknownLogin != nil }
+
+    func afterCheckingLogin(_ body: @escaping (StateMachine) -> Void) {
+        afterBarrier { [self] state in
+            principal = unknownLogin.take().flatMap { frontEnd.principal(of: $0, for: method) } ?? .invalid
+            gateway.attribute(channel, to: principal, asEtcd: true)
+            body(state)
+        }
     }
 
     /// Goes on with this member's state.

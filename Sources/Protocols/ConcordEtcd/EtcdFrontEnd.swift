@@ -24,6 +24,7 @@ package final class EtcdFrontEnd: FrontEnd {
     let responses: ResponseQueue
     /// Apart from `reads`, so that strangers who guess passwords cannot hold those up.
     let passwords: JobQueue
+    var logins = RecentLogins()
     var renewals = RenewalBatch()
     var submissions = SlotTable<Submission>()
     var snapshotsCount = 0
@@ -114,9 +115,13 @@ package final class EtcdFrontEnd: FrontEnd {
 
     /// Returns who sends a request for etcd's gateway.
     package func caller(of request: HTTPRequest, on channel: Channel) -> Principal {
-        var credentials = CredentialReader()
+        credentials(of: request, for: nil, on: channel).principal
+    }
+
+    func credentials(of request: HTTPRequest, for method: EtcdMethod?, on channel: Channel) -> Credentials {
+        var reader = CredentialReader()
         let token = request.headers.first("grpc-metadata-token") ?? request.headers.first("authorization")
-        return credentials.principal(showing: token, on: channel, gateway)
+        return reader.credentials(showing: token, for: method, on: channel, self)
     }
 
     /// Every call, for tests that must leave none out.

@@ -80,5 +80,13 @@ enum CallLimits {
     /// This takes about 30 ms. Salts store the number, so it can be raised.
     static let passwordIterations: UInt32 = 100_000
     static let passwordBytesMax = 1024
+    /// Below this level, another member may not understand a `Login`.
+    static let loginsFeatureLevel: UInt16 = 7
+    /// How long a login may be idle, which is etcd's default.
+    static let loginMilliseconds: UInt64 = 300_000
+    /// A connection notes the use of its login this seldom.
+    static let loginRenewalMilliseconds: UInt64 = 1000
+    /// At least so many logins stay in use at once. Each takes about 300 bytes, and the others must be made again.
+    static let loginsMax = 16_384
     static let auditedKeyBytesMax = 256
 }

@@ -32,7 +32,9 @@ struct ZNodeReader {
     static func node(_ key: Key, for code: OpCode, as caller: ZNodeCaller, in state: StateMachine)
         throws(ZooKeeperError) -> ZNode
     {
-        try state.znode(key, needing: code == .exists ? [] : code == .getACL ? [.read, .admin] : .read, as: caller)
+        // Without tokens, anybody can read a node's metadata over HTTP, so `exists` stays as open as in ZooKeeper 3.8.0.
+        if code == .exists, !state.isAccessEnabled { return try state.znode(key, needing: [], as: caller) }
+        return try state.znode(key, needing: code == .getACL ? [.read, .admin] : .read, as: caller)
     }
 
     /// Writes the body of the reply.

@@ -22,9 +22,9 @@ extension ZooKeeperFrontEnd {
     func identify(_ connection: ZooKeeperConnection, _ state: StateMachine) {
         connection.owner = owner(of: connection.channel)
         gateway.attribute(connection.channel, to: connection.channel.certificate)
-        guard let subject = connection.channel.subject, subject.count <= ZooKeeperLimits.credentialsBytesMax else {
-            return
-        }
+        guard let subject = connection.channel.subject, subject.count <= ZooKeeperLimits.credentialsBytesMax,
+            !state.access.isRevoked(connection.channel.certificate)
+        else { return }
         _ = connection.add(ACLIdentity(.x509, subject))
     }
 

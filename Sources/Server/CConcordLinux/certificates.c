@@ -165,9 +165,20 @@ int64_t concord_certificate_not_after(concord_certificates *list, int index) {
     return unix_seconds(X509_get0_notAfter(sk_X509_value(list, index)));
 }
 
-static int set_random_serial(X509 *certificate) {
+enum { stamp_bits = 48 };
+
+uint64_t concord_certificate_stamp(concord_certificates *list, int index) {
+    const ASN1_INTEGER *serial = X509_get0_serialNumber(sk_X509_value(list, index));
+    uint64_t stamp = 0;
+    for (int position = 0; position < ASN1_STRING_length(serial); position++)
+        stamp = stamp << 8 | ASN1_STRING_get0_data(serial)[position];
+    return stamp & ((UINT64_C(1) << stamp_bits) - 1);
+}
+
+static int set_serial(X509 *certificate, uint64_t stamp) {
     BIGNUM *number = BN_new();
-    int is_set = number && BN_rand(number, 127, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY)
+    int is_set = number && BN_rand(number, 127 - stamp_bits, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY)
+        && BN_lshift(number, number, stamp_bits) && BN_add_word(number, stamp)
         && BN_to_ASN1_INTEGER(number, X509_get_serialNumber(certificate));
     BN_free(number);
     return is_set;
@@ -185,12 +196,12 @@ static int extend(X509 *certificate, X509 *issuer, int kind, const char *value) 
 
 int concord_certificate_issue(
     concord_key *key, const char *name, const char *usage, const char *hosts, int64_t not_before, int64_t not_after,
-    concord_certificates *issuer, concord_key *issuer_key, uint8_t *pem, int capacity) {
+    uint64_t stamp, concord_certificates *issuer, concord_key *issuer_key, uint8_t *pem, int capacity) {
     ERR_clear_error();
     X509 *made = X509_new();
     X509 *signer = issuer ? sk_X509_value(issuer, 0) : made;
     BIO *bio = BIO_new(BIO_s_mem());
-    int is_complete = made && bio && X509_set_version(made, X509_VERSION_3) && set_random_serial(made)
+    int is_complete = made && bio && X509_set_version(made, X509_VERSION_3) && set_serial(made, stamp)
         && ASN1_TIME_set(X509_getm_notBefore(made), not_before) && ASN1_TIME_set(X509_getm_notAfter(made), not_after)
         && X509_NAME_add_entry_by_NID(
             X509_get_subject_name(made), NID_commonName, MBSTRING_UTF8, (const unsigned char *)name, -1, -1, 0)

@@ -21,7 +21,8 @@ enum ToolJSON {
 extension NodeDocument {
     /// - Parameter withValue: whether the value was fetched. If not, the field is omitted.
     init(_ node: ConcordNode, withValue: Bool) {
-        let value: Value = withValue ? node.value.map { .bytes($0.bytes) } ?? .none : .omitted
+        let value: Value =
+            withValue ? node.value.map { .bytes($0.bytes) } ?? (node.isValueHidden ? .hidden : .none) : .omitted
         self.init(
             path: node.path, value: value, kind: node.kind, revision: node.revision,
             createRevision: node.createRevision, version: node.version, lease: node.lease,

@@ -139,8 +139,15 @@ private struct Trial {
         }
         for key in SampleZNodeOperations.paths {
             let retained = events.filter { $0.key == key && $0.revision >= floor }
-            try #require(machine.pagedHistory(of: key) == retained.reversed(), "\(key.text)")
+            try #require(machine.pagedHistory(of: key).map(lasting) == retained.reversed().map(lasting), "\(key.text)")
         }
+    }
+
+    /// Who may read an event also depends on the node's later ACLs.
+    private func lasting(_ event: Event) -> Event {
+        var event = event
+        event.acls = []
+        return event
     }
 
     private mutating func trackSessions(_ operation: Operation, _ outcome: Outcome) {

@@ -1,6 +1,7 @@
 """Tokens, certificates and the audit log."""
 import contextlib
 import json
+import shutil
 import signal
 import ssl
 import time
@@ -76,6 +77,41 @@ def a_revoked_certificate_binding_ends_requests_and_watches(port: Port) -> None:
     context = trusting(identity="pki/clients/app/client")
     witness = port(member, member.token, trusting()).open()
     check_revocation(member, lambda: port(member, context=context).open(), witness)
+
+
+@claim
+def a_stolen_certificate_stays_out_when_its_name_is_bound_again(port: Port) -> None:
+    def is_let_in(identity: str) -> bool:
+        client = port(member, context=trusting(identity=identity)).open()
+        return client.ask(client.write("/app", b"written")).result is Result.OK
+
+    member = new_member().with_certificate().start().at_highest_level()
+    concord("tls", "client", "pki", "app")
+    shutil.copytree("pki/clients/app", "stolen")
+    require_tokens(member, "--certificate", "app")
+    check(is_let_in("stolen/client"), "the first certificate is refused")
+    member.concord("token", "revoke", "app")
+    concord("tls", "client", "pki", "app")
+    said = member.concord("token", "create", "app", "--role", "app", "--certificate", "app")
+    for _ in range(2):
+        check(not is_let_in("stolen/client"), "the stolen certificate works again")
+        check(is_let_in("pki/clients/app/client"), "the new certificate is refused")
+        member.stop()
+        member.start()
+    check("only certificates issued since" in said, said)
+    member.concord("token", "update", "app", "--trust-earlier")
+    check(is_let_in("stolen/client"), "the earlier certificate is not trusted")
+
+
+@claim
+def a_certificate_cannot_take_the_name_of_a_port(port: Port) -> None:
+    member = new_member().with_certificate().start()
+    require_tokens(member, "--certificate", "port:dns")
+    run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+        "-keyout", "port.key", "-out", "port.crt", "-subj", "/CN=port:dns", "-CA", "pki/ca.crt", "-CAkey", "pki/ca.key",
+        "-addext", "basicConstraints=CA:FALSE", "-addext", "extendedKeyUsage=clientAuth")
+    client = port(member, context=trusting(identity="port")).open()
+    client.expect(client.read("/app"), Result.DENIED)
 
 
 @claim

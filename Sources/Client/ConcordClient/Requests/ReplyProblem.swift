@@ -103,5 +103,6 @@ extension ConcordNode {
             revision: document.revision, createRevision: document.createRevision, version: document.version,
             childRevision: document.childRevision, childrenCount: document.childrenCount, lease: document.lease,
             ttl: document.ttlMilliseconds.map { .milliseconds($0) })
+        isValueHidden = document.value == .hidden
     }
 }

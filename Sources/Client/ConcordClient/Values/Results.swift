@@ -18,6 +18,8 @@ public struct ConcordNode: Hashable, Sendable {
     public let path: String
     /// `nil` if the node has no value (a directory) or the reply omits values.
     public let value: ConcordValue?
+    /// Whether `value` is `nil` because a ZooKeeper ACL keeps it from this client.
+    public internal(set) var isValueHidden = false
     /// `persistent`, `ephemeral`, `container` or `ttl`.
     public let kind: String
     /// The time of a TTL node or the delay of a container, as it was set; `nil` for the other kinds.

@@ -26,6 +26,8 @@ public struct NodeChange: Hashable, Sendable {
     public let path: String
     /// The new value; `nil` for a node without one, and for a deletion.
     public let value: ConcordValue?
+    /// Whether `value` is `nil` because a ZooKeeper ACL keeps it from this client.
+    public let isValueHidden: Bool
     /// The node's version after a put or before a deletion.
     public let version: UInt64
     /// The revision that created the node.
@@ -41,6 +43,7 @@ public struct NodeChange: Hashable, Sendable {
         kind = document.type == "delete" ? .delete : .put
         path = document.path
         if case .bytes(let bytes) = document.value { value = ConcordValue(bytes) } else { value = nil }
+        isValueHidden = document.value == .hidden
         version = document.version
         createRevision = document.createRevision
         previousRevision = document.previousRevision

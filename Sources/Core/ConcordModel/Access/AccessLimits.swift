@@ -26,6 +26,10 @@ package enum AccessLimits {
     package static let clockRecordMilliseconds: UInt64 = 60_000
     /// The feature level from which tokens also end by the wall clock.
     package static let wallEndsFeatureLevel: UInt16 = 7
+    /// The feature level from which a revocation also shuts out the certificates that were issued before it.
+    package static let revokedCertificatesFeatureLevel: UInt16 = 7
+    /// The number of names for which that is remembered. The oldest revocation gives way, because none may be refused.
+    package static let revokedCertificatesMax: UInt64 = 100_000
     /// Clocks that differ by no more than this agree. An end by the wall clock is later by as much, so it is never early.
     package static let clockToleranceMilliseconds: UInt64 = 5000
     /// The latest time that is told, in about the year 10000.

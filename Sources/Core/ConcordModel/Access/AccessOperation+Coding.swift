@@ -17,8 +17,15 @@ extension AccessOperation {
         }
     }
 
+    var trustsEarlierCertificates: Bool {
+        switch self {
+        case .createToken(_, _, let settings), .updateToken(_, let settings): settings.trustsEarlierCertificates
+        default: false
+        }
+    }
+
     func encodeBody(into writer: inout ByteWriter) {
-        writer.write(UInt16(0))
+        writer.write(UInt16(trustsEarlierCertificates ? 1 : 0))
         switch self {
         case .initialize(let id, let digest, let start):
             writer.write(name: id)
@@ -45,7 +52,7 @@ extension AccessOperation {
     }
 
     init(kind: UInt8, decoding reader: inout ByteReader) throws(ByteError) {
-        _ = try Operation.readFlags(&reader, known: 0)
+        let flags = try Operation.readFlags(&reader, known: kind == 67 || kind == 68 ? 1 : 0)
         switch kind {
         case 64:
             let id = try reader.readName()
@@ -57,8 +64,8 @@ extension AccessOperation {
         case 67:
             self = .createToken(
                 id: try reader.readName(), try AccessToken.Proof(decoding: &reader),
-                try TokenSettings(decoding: &reader))
-        case 68: self = .updateToken(id: try reader.readName(), try TokenSettings(decoding: &reader))
+                try TokenSettings(decoding: &reader, flags: flags))
+        case 68: self = .updateToken(id: try reader.readName(), try TokenSettings(decoding: &reader, flags: flags))
         case 69:
             self = .rotateToken(
                 id: try reader.readName(), digest: try reader.readDigest(),
@@ -187,7 +194,8 @@ extension TokenSettings {
         writer.write(optional: requestsPerSecond, max: AccessLimits.requestsPerSecondMax)
     }
 
-    fileprivate init(decoding reader: inout ByteReader) throws(ByteError) {
+    fileprivate init(decoding reader: inout ByteReader, flags: UInt16) throws(ByteError) {
+        trustsEarlierCertificates = flags & 1 != 0
         roles = try reader.readBool() ? try reader.readRoles() : nil
         ttlMilliseconds = try reader.readOptional(max: AccessLimits.ttlMillisecondsMax)
         requestsPerSecond = try reader.readOptional(max: AccessLimits.requestsPerSecondMax)

@@ -96,6 +96,8 @@ package struct TokenSettings: Equatable, Sendable {
     /// The lifetime from now on; 0 for no expiry.
     package var ttlMilliseconds: UInt64?
     package var requestsPerSecond: UInt64?
+    /// Whether to let in again the certificates with the token's name that a revocation has shut out.
+    package var trustsEarlierCertificates = false
 
     package init(roles: [[UInt8]]? = nil, ttlMilliseconds: UInt64? = nil, requestsPerSecond: UInt64? = nil) {
         self.roles = roles

@@ -13,8 +13,8 @@ package struct Principal: Hashable, Sendable {
         case invalid = 4
     }
 
-    /// The name, a token's digest, and the kind; empty for the anonymous caller. The name comes first so that it can
-    /// be looked up without a copy.
+    /// The name, a token's digest or a certificate's time of issue, and the kind; empty for the anonymous caller. The
+    /// name comes first so that it can be looked up without a copy.
     package let bytes: [UInt8]
 
     package init(bytes: [UInt8]) {
@@ -26,9 +26,15 @@ package struct Principal: Hashable, Sendable {
     }
 
     /// A name that is too long for any token to be bound to it counts as no certificate.
-    package init(certificate name: [UInt8]) {
-        bytes = name.count <= AccessLimits.certificateBytesMax ? name + [Kind.certificate.rawValue] : []
+    /// - Parameter issuedAt: in milliseconds since 1970. Only from feature level 7 may it enter the log.
+    package init(certificate name: [UInt8], issuedAt: UInt64? = nil) {
+        let date = issuedAt.map { time in (0..<8).map { UInt8(truncatingIfNeeded: time >> (8 * $0)) } }
+        let end = date.map { $0 + [Principal.datedMark] } ?? [Kind.certificate.rawValue]
+        bytes = name.count <= AccessLimits.certificateBytesMax ? name + end : []
     }
+
+    /// Stands for `Kind.certificate` after a time of issue. It is stored on disk.
+    private static var datedMark: UInt8 { 5 }
 
     package static var anonymous: Principal { Principal(bytes: []) }
     package static let local = Principal(bytes: [Kind.local.rawValue])
@@ -40,12 +46,28 @@ package struct Principal: Hashable, Sendable {
         case .token where bytes.count > AccessLimits.digestBytes + 1: return .token
         case .certificate: return .certificate
         case .local where bytes.count == 1: return .local
+        case nil where isDated: return .certificate
         case .token, .local, .anonymous, .invalid, nil: return .invalid
         }
     }
 
     /// The token's id or the certificate's name.
-    package var name: ArraySlice<UInt8> { bytes.dropLast(kind == .token ? AccessLimits.digestBytes + 1 : 1) }
+    package var name: ArraySlice<UInt8> {
+        bytes.dropLast(kind == .token ? AccessLimits.digestBytes + 1 : isDated ? 9 : 1)
+    }
+
+    package var isDated: Bool { bytes.last == Principal.datedMark && bytes.count > 8 }
+
+    /// When a certificate was issued. Without a date, it counts as older than any revocation.
+    package var issuedAt: UInt64 {
+        isDated ? bytes.dropLast().suffix(8).reversed().reduce(0) { $0 << 8 | UInt64($1) } : 0
+    }
+
+    /// The form that members below feature level 7 understand.
+    package var undated: Principal { isDated ? Principal(certificate: Array(name)) : self }
+
+    /// Whether a certificate's name is one of those that stand for the anonymous clients of a port.
+    package static func isOfPort(_ name: some Collection<UInt8>) -> Bool { name.starts(with: "port:".utf8) }
 
     package var digest: ArraySlice<UInt8> { kind == .token ? bytes.dropLast().suffix(AccessLimits.digestBytes) : [] }
 }

@@ -34,6 +34,7 @@ extension Operation {
         case .consul(let operation): operation.featureLevel
         case .access(.setRole(let role)) where role.needsLevel4: EtcdLimits.featureLevel
         case .access(.observeTime): AccessLimits.wallEndsFeatureLevel
+        case .access(let change) where change.trustsEarlierCertificates: AccessLimits.revokedCertificatesFeatureLevel
         case .lease, .lock, .pathGuard, .service, .transaction, .topic, .access, .expireNodes: 3
         }
     }

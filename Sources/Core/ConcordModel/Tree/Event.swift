@@ -26,6 +26,10 @@ package struct Event: Equatable, Sendable {
     package var lease: LeaseID?
     package var cause: EventCause
     package var wallMilliseconds: UInt64
+    /// The ACLs that a reader of the value must pass. Those that let anyone read are left out.
+    package var acls: [ACL] = []
+    /// Whether one of them keeps the value from this reader.
+    package private(set) var isValueHidden = false
 
     package init(
         revision: Revision, kind: Kind, key: Key, value: [UInt8]?, version: UInt64, createRevision: Revision,
@@ -41,5 +45,10 @@ package struct Event: Equatable, Sendable {
         self.lease = lease
         self.cause = cause
         self.wallMilliseconds = wallMilliseconds
+    }
+
+    package mutating func hideValue() {
+        value = nil
+        isValueHidden = true
     }
 }

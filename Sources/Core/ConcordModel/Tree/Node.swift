@@ -24,6 +24,8 @@ package struct Node: Equatable, Sendable {
     /// `nil` if the node has no value (a directory) or the reader did not request values.
     package var sharedValue: SharedBytes?
     package var kind: NodeKind
+    /// Whether an ACL keeps the value from this reader.
+    package private(set) var isValueHidden = false
     package var createRevision: Revision
     package var modifyRevision: Revision
     /// Starts at 1 and increases with each write of the value.
@@ -44,6 +46,11 @@ package struct Node: Equatable, Sendable {
     }
 
     package var valueCount: Int { sharedValue?.range.count ?? 0 }
+
+    package mutating func hideValue() {
+        sharedValue = nil
+        isValueHidden = true
+    }
 }
 
 // These delegate to the memberwise initializer, which builds the node in place. Assigning each field would copy it.

@@ -36,6 +36,10 @@ package struct ACLIdentity: Hashable, Sendable {
         self.id = id
     }
 
+    /// The identity of an access token, which survives its rotation. No password has it, because it is no Base64 of 20
+    /// bytes.
+    package init(token id: [UInt8]) { self.init(.digest, id + ":token".utf8) }
+
     package static let anyone = ACLIdentity(.world, Array("anyone".utf8))
 
     /// Whether ZooKeeper accepts this identity in an ACL.
@@ -63,7 +67,7 @@ package struct ACLIdentity: Hashable, Sendable {
     }
 }
 
-/// A node's access control list, which binds ZooKeeper clients only. Unlike a right, it does not extend to children.
+/// A node's access control list. Unlike a right, it does not extend to children.
 package struct ACL: Hashable, Sendable {
     package struct Permissions: OptionSet, Hashable, Sendable {
         package let rawValue: UInt32

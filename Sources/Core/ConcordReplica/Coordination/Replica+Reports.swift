@@ -33,7 +33,7 @@ extension Replica {
         if case .renewed = renewal?.status { return acknowledgeReport(request.id, revision, epoch) }
         guard case .write(let operation, let retry, let tokens) = request.body else { return }
         enqueue(
-            operation, retry: retry, tokens: tokens, principal: request.principal.bytes, request: request.id,
+            operation, retry: retry, tokens: tokens, principal: shared(request.principal).bytes, request: request.id,
             deadline: deadline)
         // This turn may have dispatched its writes already.
         writes.retry(at: now)

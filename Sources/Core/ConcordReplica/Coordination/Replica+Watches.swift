@@ -1,6 +1,6 @@
 package import ConcordModel
 import ConcordRaft
-import ConcordState
+package import ConcordState
 
 // Watches. A watcher is a cursor into the replicated history, and advances whenever its connection can take more data.
 
@@ -49,7 +49,14 @@ package struct WatchListing: Sendable {
     }
 
     /// Returns the next batch of nodes, or `nil` when the listing is complete.
-    package mutating func next(nodesMax: Int, bytesMax: Int) -> [Node]? {
+    /// - Parameter caller: the watcher as it is now.
+    package mutating func next(nodesMax: Int, bytesMax: Int, for caller: Identity?) -> [Node]? {
+        guard var nodes = next(nodesMax: nodesMax, bytesMax: bytesMax) else { return nil }
+        state.hideValues(of: &nodes, from: caller)
+        return nodes
+    }
+
+    private mutating func next(nodesMax: Int, bytesMax: Int) -> [Node]? {
         var nodes: [Node] = []
         if !isBegun, case .node(let node) = state.answer(.node(NodeQuery(key: subject.key))) {
             if case .children = subject {} else { nodes.append(node) }

@@ -21,11 +21,12 @@ extension Replica {
                 return release(applied)
             }
             install(applied, of: entry)
-        case .answer(let answer, let revision, let epoch):
+        case .answer(let answer, let revision, let epoch, let source):
             for read in reads.finishJob(result.id) {
-                effects.replies.append(
-                    ReplicaReply(id: read.request, result: .answer(answer), revision: revision, epoch: epoch))
+                let shown = source?.show(answer, to: read, clock: accessClock) ?? .answer(answer)
+                effects.replies.append(ReplicaReply(id: read.request, result: shown, revision: revision, epoch: epoch))
             }
+            if let source { release(source) }
         case nil: break
         }
     }
@@ -125,7 +126,7 @@ extension Replica {
     /// Answers a query from the applied state, now or, if it outgrows the turn, through a job.
     mutating func answer(_ query: Query, for read: PendingRead, stepsTaken: inout Int) {
         guard let threshold = start.jobThreshold else {
-            return reply(read.request, .answer(answer(query, stepsTaken: &stepsTaken)))
+            return reply(to: read, query, answer(query, stepsTaken: &stepsTaken))
         }
         if !read.needsJob, !reads.hasJob(for: query, at: appliedIndex) {
             let steps = threshold * StateLimits.stepsPerNode
@@ -134,7 +135,7 @@ extension Replica {
             stepsTaken += steps - max(budget.turnStepsLeft, 0)
             guard budget.isTurnOver else {
                 stepsTaken += answer.responseSteps
-                return reply(read.request, .answer(answer))
+                return reply(to: read, query, answer)
             }
         }
         stepsTaken += threshold / StateLimits.stepsPerNode
@@ -145,6 +146,25 @@ extension Replica {
         if reads.assign(read, query, at: appliedIndex, orStartJob: id) {
             effects.jobs.append(ReplicaJob(.read(id: id, query, state)))
         }
+    }
+
+    @inline(__always) private mutating func reply(to read: PendingRead, _ query: Query, _ answer: QueryResult) {
+        guard state.enforcesACLs else { return reply(read.request, .answer(answer)) }
+        var read = read
+        read.question = .query(query)
+        reply(read.request, state.show(answer, to: read, clock: accessClock))
+    }
+}
+
+extension StateMachine {
+    /// Returns what the ACLs let a reader see of this state's answer.
+    @inline(never) fileprivate func show(_ answer: QueryResult, to read: PendingRead, clock: UInt64)
+        -> ReplicaReply.Result
+    {
+        guard case .query(let query) = read.question else { preconditionFailure("only a query has an answer") }
+        var answer = answer
+        let denial = hideValues(in: &answer, to: query, from: access.identify(read.principal, clock: clock))
+        return denial.map { .failed(.denied($0)) } ?? .answer(answer)
     }
 }
 

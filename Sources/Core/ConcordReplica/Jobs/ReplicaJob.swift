@@ -38,7 +38,8 @@ package struct ReplicaJob: Sendable {
         switch work.take() {
         case .entry(let id, let work): return ReplicaJobResult(id: id, .applied(work.runAsJob()))
         case .read(let id, let query, let state):
-            return ReplicaJobResult(id: id, .answer(state.answer(query), state.revision, state.epoch))
+            let source = state.enforcesACLs ? state : nil
+            return ReplicaJobResult(id: id, .answer(state.answer(query), state.revision, state.epoch, source))
         case .releaseState(let state): pieces = state.pieces
         case .release, nil: break
         }
@@ -49,7 +50,8 @@ package struct ReplicaJob: Sendable {
 package struct ReplicaJobResult: Sendable {
     enum Product: Sendable {
         case applied(AppliedEntry)
-        case answer(QueryResult, Revision, Epoch)
+        /// The state comes along if its ACLs decide what each reader sees of the answer.
+        case answer(QueryResult, Revision, Epoch, StateMachine?)
     }
 
     let id: UInt64

@@ -47,6 +47,8 @@ package struct AccessGate: Sendable {
         return table.flatMap { known.learn(principal, from: $0, clock: clock, asEtcd: asEtcd) }
     }
 
+    package func token(named id: [UInt8]) -> AccessToken? { table?.token(named: id) }
+
     /// Returns the token that a principal proves, if any.
     /// - Parameter asEtcd: whether a certificate without a binding stands for the user of its name.
     package func token(of principal: Principal, asEtcd: Bool = false) -> AccessToken? {
@@ -119,7 +121,9 @@ extension Replica {
             }
             enqueueTransfer(to: target, request: request.id, deadline: deadline)
         // The leader checks a keep-alive.
-        case .keepAlive(let keepAlive): admit(keepAlive, of: request, deadline: deadline)
+        case .keepAlive(let keepAlive):
+            guard isCurrent || !mayMisdate(request.principal) else { return postpone(request, deadline: deadline) }
+            admit(keepAlive, of: request, deadline: deadline)
         case .read, .poll, .watch, .cluster, .backup: preconditionFailure("a read was admitted as a write")
         }
     }
@@ -149,12 +153,22 @@ extension Replica {
     ) {
         let isReport = request.body.isReport
         // A report that repeats the status is not logged, so nothing checks it a second time.
-        if !isCurrent, isReport || lacksFeatureLevel(for: operation) { return postpone(request, deadline: deadline) }
+        if !isCurrent, isReport || lacksFeatureLevel(for: operation) || mayMisdate(request.principal) {
+            return postpone(request, deadline: deadline)
+        }
         if isReport, takeRepeatedReport(request, deadline: deadline) { return }
         enqueue(
-            operation, retry: retry, tokens: tokens, principal: request.principal.bytes, request: request.id,
+            operation, retry: retry, tokens: tokens, principal: shared(request.principal).bytes, request: request.id,
             deadline: deadline)
     }
+
+    /// Returns a principal in a form that all members understand.
+    func shared(_ principal: Principal) -> Principal {
+        state.featureLevel >= AccessLimits.revokedCertificatesFeatureLevel ? principal : principal.undated
+    }
+
+    /// Whether a certificate would lose its date only because this member has yet to learn the feature level.
+    private func mayMisdate(_ principal: Principal) -> Bool { !reads.hasCaughtUp && shared(principal) != principal }
 
     /// Admits a request again after a read barrier.
     @inline(never) private mutating func postpone(_ request: ReplicaRequest, deadline: UInt64) {
@@ -163,7 +177,7 @@ extension Replica {
 
     private mutating func admit(_ keepAlive: KeepAlive, of request: ReplicaRequest, deadline: UInt64) {
         var keepAlive = keepAlive
-        keepAlive.principal = request.principal
+        keepAlive.principal = shared(request.principal)
         let isAgent =
             keepAlive.renews && keepAlive.leases.count == 1 && state.machine(owning: keepAlive.leases[0]) != nil
         keepAlives.append(request.id, keepAlive, deadline: deadline, isPatient: isAgent)

@@ -5,7 +5,9 @@ import ConcordModel
 
 extension StateMachine {
     mutating func perform(_ operation: AccessOperation, wallMilliseconds: UInt64) throws(RefusalError) -> Outcome {
-        let isChange = try accessTable.perform(operation, clock: clock, wallMilliseconds: wallMilliseconds)
+        let revokedAt = revocationTime(wallMilliseconds)
+        let isChange = try accessTable.perform(
+            operation, clock: clock, wallMilliseconds: wallMilliseconds, revokedAt: revokedAt)
         if case .initialize(_, _, .keepingAnonymous) = operation, featureLevel >= EtcdLimits.featureLevel,
             var role = access.role(named: AccessRole.anonymous)
         {
@@ -13,7 +15,10 @@ extension StateMachine {
             accessTable.set(role)
         }
         if isChange { revision = revision.next }
-        let result = OperationResult(status: .accessChanged, key: .root, node: nil)
+        var result = OperationResult(status: .accessChanged, key: .root, node: nil)
+        if case .createToken(_, .certificate(let name), _) = operation {
+            result.number = access.revokedCertificates.time(of: name).map { Int64(clamping: $0) }
+        }
         return Outcome(revision: revision, verdict: .applied([result]))
     }
 }
@@ -21,11 +26,11 @@ extension StateMachine {
 extension AccessTable {
     /// - Returns: whether the operation takes a revision.
     fileprivate mutating func perform(
-        _ operation: AccessOperation, clock: UInt64, wallMilliseconds: UInt64
+        _ operation: AccessOperation, clock: UInt64, wallMilliseconds: UInt64, revokedAt: UInt64?
     ) throws(RefusalError) -> Bool {
         if case .initialize = operation {} else { try require(isEnabled, .notInitialized) }
         switch operation {
-        case .initialize(let id, let digest, let start): try initialize(id, digest, start)
+        case .initialize(let id, let digest, let start): try initialize(id, digest, start, revokedAt: revokedAt)
         case .setRole(let role):
             try require(role.name != AccessRole.admin, .adminRoleIsFixed)
             try require(
@@ -47,11 +52,13 @@ extension AccessTable {
                 throw RefusalError(.limitExceeded, number: AccessLimits.tokensMax)
             }
             set(try applying(settings, to: AccessToken(id: id, proof: proof), clock: clock))
+            if settings.trustsEarlierCertificates { trustEarlierCertificates(of: id) }
         case .updateToken(let id, let settings):
             let old = try liveToken(id, clock: clock)
             let new = try applying(settings, to: old, clock: clock)
             if !new.isPermanentAdministrator { try requireOtherAdministrator(than: old) }
             set(new)
+            if settings.trustsEarlierCertificates { trustEarlierCertificates(of: id) }
         case .rotateToken(let id, let digest, let overlap):
             var token = try liveToken(id, clock: clock)
             guard case .digest(let previous) = token.proof else { throw RefusalError(rule: .certificateHasNoSecret) }
@@ -61,7 +68,7 @@ extension AccessTable {
             set(token)
         case .revokeToken(let id):
             try requireOtherAdministrator(than: try liveToken(id, clock: clock))
-            removeToken(id)
+            revokeToken(id, at: revokedAt)
         case .expire:
             let before = digest
             expire(clock: clock)
@@ -73,7 +80,7 @@ extension AccessTable {
     }
 
     private mutating func initialize(
-        _ id: [UInt8], _ digest: [UInt8], _ start: AccessOperation.Start
+        _ id: [UInt8], _ digest: [UInt8], _ start: AccessOperation.Start, revokedAt: UInt64?
     ) throws(RefusalError) {
         switch start {
         case .closed, .keepingAnonymous:
@@ -88,9 +95,13 @@ extension AccessTable {
             try require(isEnabled, .notInitialized)
             let revoked = tokens.first(.max) { hasRole(of: $0.token, granting: Right(.auth, .admin)) }.map(\.token.id)
             try require(tokens.find(id) == nil || revoked.contains(id), .tokenExists)
-            for id in revoked { removeToken(id) }
+            for id in revoked { revokeToken(id, at: revokedAt) }
         }
         set(AccessToken(id: id, proof: .digest(digest), roles: [AccessRole.admin]))
+    }
+
+    private mutating func trustEarlierCertificates(of id: [UInt8]) {
+        if let name = token(named: id)?.certificateName { revokedCertificates.remove(name) }
     }
 
     private mutating func expire(clock: UInt64) {

@@ -11,7 +11,10 @@ package struct AccessTable: Sendable {
     private(set) var expiries = OrderedIndex<ExpiryRecord>()
     /// The same by the wall clock, and derived too.
     private(set) var wallEnds = WallEndIndex()
-    package private(set) var digest: UInt128 = 0
+    var revokedCertificates = RevokedCertificates()
+    private var recordsDigest: UInt128 = 0
+
+    package var digest: UInt128 { recordsDigest &+ revokedCertificates.digest }
 
     package init() {}
 
@@ -33,7 +36,8 @@ package struct AccessTable: Sendable {
         case .invalid: return nil
         case .certificate:
             let (name, bound) = (Array(principal.name), certificates[Array(principal.name)])
-            guard let token = tokens.record(bound ?? name)?.token, bound != nil || asEtcd && !token.salt.isEmpty
+            guard let token = tokens.record(bound ?? name)?.token, bound != nil || asEtcd && !token.salt.isEmpty,
+                !isRevoked(principal)
             else { return identity(of: nil, during: 0..<UInt64.max) }
             let end = token.refusedAt ?? .max
             return clock < end ? identity(of: token, during: 0..<end) : identity(of: nil, during: end..<UInt64.max)
@@ -46,6 +50,11 @@ package struct AccessTable: Sendable {
             let isPrevious = clock < token.previousRefusedAt ?? 0 && shown.equalsInConstantTime(token.previousDigest)
             return isPrevious ? identity(of: token, during: 0..<min(end, token.previousExpiresAt ?? 0)) : nil
         }
+    }
+
+    /// Whether a certificate was issued before a token with its name was revoked.
+    package func isRevoked(_ certificate: Principal) -> Bool {
+        revokedCertificates.time(of: Array(certificate.name)).map { certificate.issuedAt <= $0 } ?? false
     }
 
     private func identity(of token: AccessToken?, during validity: Range<UInt64>) -> Identity {
@@ -90,20 +99,20 @@ package struct AccessTable: Sendable {
     mutating func set(_ role: AccessRole) {
         removeRole(role.name)
         let record = RoleRecord(role)
-        digest &+= record.digest
+        recordsDigest &+= record.digest
         roles.insert(record)
         if role.name == AccessRole.admin { isEnabled = true }
     }
 
     mutating func removeRole(_ name: [UInt8]) {
-        if let record = roles.remove(name) { digest &-= record.digest }
+        if let record = roles.remove(name) { recordsDigest &-= record.digest }
         if name == AccessRole.admin { isEnabled = false }
     }
 
     mutating func set(_ token: AccessToken) {
         removeToken(token.id)
         let record = TokenRecord(token)
-        digest &+= record.digest
+        recordsDigest &+= record.digest
         tokens.insert(record)
         if case .certificate(let name) = token.proof { certificates[name] = token.id }
         if let key = record.expiryKey { expiries.insert(ExpiryRecord(key: key)) }
@@ -112,10 +121,16 @@ package struct AccessTable: Sendable {
 
     mutating func removeToken(_ id: [UInt8]) {
         guard let record = tokens.remove(id) else { return }
-        digest &-= record.digest
+        recordsDigest &-= record.digest
         if case .certificate(let name) = record.token.proof { certificates[name] = nil }
         if let key = record.expiryKey { _ = expiries.remove(key) }
         wallEnds.remove(record.token)
+    }
+
+    /// - Parameter time: since 1970; `nil` to leave the token's certificates as they are.
+    mutating func revokeToken(_ id: [UInt8], at time: UInt64?) {
+        if let time, let name = token(named: id)?.certificateName { revokedCertificates.add(name, at: time) }
+        removeToken(id)
     }
 
     /// Adds a token from an image.

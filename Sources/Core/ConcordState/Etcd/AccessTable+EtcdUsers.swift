@@ -4,7 +4,7 @@ import ConcordModel
 // control is on.
 
 extension AccessTable {
-    mutating func perform(_ change: EtcdAccessChange) throws(RefusalError) {
+    mutating func perform(_ change: EtcdAccessChange, revokedAt: UInt64?) throws(RefusalError) {
         let root = EtcdAccessChange.root
         switch change {
         case .enable:
@@ -27,7 +27,7 @@ extension AccessTable {
             set(user)
         case .deleteUser(let name):
             try checkMayDemote(try user(name))
-            removeToken(name)
+            revokeToken(name, at: revokedAt)
         case .setPassword(let name, let password):
             var user = try user(name)
             user.password = password

@@ -12,7 +12,9 @@ extension StateMachine {
         var number: Int64?
         switch operation {
         case .access(.enable) where enablingShutsOthersOut: throw RefusalError(.hasOtherClients)
-        case .access(let access): try accessTable.perform(access)
+        case .access(let access):
+            let revokedAt = revocationTime(wallMilliseconds)
+            try accessTable.perform(access, revokedAt: revokedAt)
         case .importing(let step): try perform(step, change)
         case .alarm(let member, let isRaised):
             let others = tree.etcd.alarms.filter { $0 != member }

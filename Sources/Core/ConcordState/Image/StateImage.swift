@@ -41,6 +41,7 @@ package enum StateImage {
         case room = 19
         case quota = 20
         case charge = 21
+        case revocation = 22
 
         /// Whether the globals declare the number of such records. For later kinds, the state hash reveals a missing one.
         var isCounted: Bool { rawValue <= Kind.pathGuard.rawValue }

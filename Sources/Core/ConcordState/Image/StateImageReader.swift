@@ -89,6 +89,7 @@ package struct StateImageReader: Sendable {
             case .room(let room): try take(room)
             case .quota(let quota): try take(quota)
             case .charge(let charge): try take(charge)
+            case .revocation(let revocation): try take(revocation)
             }
         }
     }
@@ -219,6 +220,15 @@ package struct StateImageReader: Sendable {
         guard state.featureLevel >= AccessLimits.wallEndsFeatureLevel || token.wallEnd ?? token.previousWallEnd == nil
         else { throw .inconsistent("a token above the feature level") }
         try state.accessTable.restore(token)
+    }
+
+    private mutating func take(_ revocation: RevocationRecord) throws(StateImageError) {
+        try enter(.revocation)
+        try checkAscending(to: revocation.name)
+        guard state.featureLevel >= AccessLimits.revokedCertificatesFeatureLevel else {
+            throw .inconsistent("a revocation above the feature level")
+        }
+        state.accessTable.revokedCertificates.add(revocation.name, at: revocation.milliseconds)
     }
 
     private mutating func take(_ space: EtcdSpace) throws(StateImageError) {

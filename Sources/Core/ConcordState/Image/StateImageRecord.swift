@@ -40,6 +40,7 @@ enum StateImageRecord {
     case room(Room)
     case quota(QuotaRecord)
     case charge(ChargeRecord)
+    case revocation(RevocationRecord)
 
     /// - Parameter hasShares: whether the feature level allows accounts.
     init(decoding reader: inout ByteReader, hasShares: Bool) throws(ByteError) {
@@ -70,6 +71,7 @@ enum StateImageRecord {
         case .room: self = .room(try Room(decoding: &reader))
         case .quota: self = .quota(try QuotaRecord(decoding: &reader))
         case .charge: self = .charge(try ChargeRecord(decoding: &reader))
+        case .revocation: self = .revocation(try RevocationRecord(decoding: &reader))
         }
     }
 }

@@ -41,6 +41,7 @@ struct StateRecordCursor: Sendable {
             ListWalk(RoomRecord(state.room).map { [$0] } ?? []),
             ListWalk(state.tree.quotas.records),
             IndexWalk(state.tree.charges.records),
+            IndexWalk(state.access.revokedCertificates.records),
         ]
         walks.reverse()
         recordsCount = walks.reduce(0) { $0 &+ $1.count }

@@ -32,6 +32,7 @@ extension Tree {
         bytes += node.countedBytes
         if let lease = node.body.lease { leases.link(.node, node.body.key, to: lease) }
         if node.body.mayBeInstance { services.count(node.body, by: 1) }
+        if node.body.hasAttributes { noteACL(of: node.body) }
         nodes.append(node)
         bodyBytesMax = max(bodyBytesMax, node.body.bytes.count)
     }
@@ -56,6 +57,7 @@ extension Tree {
             event.changesChildren == ((event.isCreation || event.isDeletion) && parentCount != nil),
             event.changesChildren || !event.isCounted || parentCount != nil
         else { throw .inconsistent("an invalid event") }
+        if let before = event.before, before.hasAttributes { noteACL(of: before) }
         let number = history.next
         let node = nodes.find(key.bytes, key.keyCount)
         let gone = node == nil ? tombstones.record(key.bytes, key.keyCount) : nil

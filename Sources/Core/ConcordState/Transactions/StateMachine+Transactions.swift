@@ -6,6 +6,12 @@ extension StateMachine {
     /// Runs one branch of a transaction. A refusal leaves the state exactly as it was.
     /// - Parameter command: the enclosing command, whose own fencing tokens are known to be current.
     mutating func perform(_ transaction: Transaction, of command: Command) -> Outcome {
+        let aclCheck = aclCheck(for: command)
+        do throws(RefusalError) {
+            if let aclCheck { for comparison in transaction.comparisons { try aclCheck.check(comparison, in: tree) } }
+        } catch {
+            return outcome(error, of: command.operation)
+        }
         let succeeded = transaction.comparisons.allSatisfy(holds)
         let steps = succeeded ? transaction.success : transaction.failure
         let first = succeeded ? 0 : transaction.success.count
@@ -19,6 +25,7 @@ extension StateMachine {
             for case (let index, .write(let operation, let tokens)) in steps.enumerated() {
                 (current, hasWritten) = (index, true)
                 try checkTokens(tokens, ofStep: operation, of: command, &budget)
+                try aclCheck?.check(operation, in: tree, settings)
                 results[1 + index] = try write(operation, wallMilliseconds: command.wallMilliseconds, &budget)
                 guard tree.history.next - original.history.next <= settings[.nodesChangedMax] else {
                     throw RefusalError(.limitExceeded, number: settings[.nodesChangedMax], setting: .nodesChangedMax)

@@ -313,7 +313,7 @@ extension Tree {
                 whole = found.count
                 if whole >= limit { break }
             }
-            found.append(Tree.event(event))
+            found.append(self.event(event))
             if found.count > limit, whole > 0 {
                 found.removeSubrange(whole...)
                 return found
@@ -323,12 +323,14 @@ extension Tree {
         return found
     }
 
-    static func event(_ event: RetainedEvent) -> Event {
-        Event(
+    func event(_ event: RetainedEvent) -> Event {
+        var shown = Event(
             revision: Revision(event.revision), kind: event.isDeletion ? .delete : .put, key: event.body.key,
             value: event.after?.value, version: event.version, createRevision: Revision(event.createRevision),
             previousRevision: event.isCreation ? nil : Revision(event.previousRevision), lease: event.body.lease,
             cause: event.cause, wallMilliseconds: event.wallMilliseconds)
+        if hasACLs, let body = event.after { shown.acls = readingACLs(of: shown.key, own: body.acl) }
+        return shown
     }
 }
 

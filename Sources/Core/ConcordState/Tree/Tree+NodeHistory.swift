@@ -51,7 +51,7 @@ extension Tree {
             try budget.spend(StateLimits.stepsPerNode)
             try budget.spendFromTurn(bytes: key.count)
             if !query.withValues { event.after = event.after.map { Body(key: key, value: nil, lease: $0.lease) } }
-            page.events.append(Tree.event(event))
+            page.events.append(self.event(event))
             bytes += key.count + (event.after?.valueCount ?? 0)
             number = event.previousOfKey
         }

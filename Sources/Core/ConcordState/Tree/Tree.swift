@@ -18,6 +18,8 @@ struct Tree: Sendable {
     @Indirect var quotas = QuotaTable()
     /// Spares a write the look at `quotas`.
     var hasQuotas = false
+    /// Whether any version of a node may have an ACL that is not open. It only spares work, so it may differ between members.
+    var hasACLs = false
     var etcdKeysCount: UInt64 = 0
     /// The nodes of Consul's lock delays.
     var lockDelays = LockDelayTally()
@@ -103,6 +105,7 @@ extension Tree {
         if body.isConsul { countHidden(body, by: 1) }
         nodes.insert(record)
         if body.mayBeInstance { services.replace(nil, with: body) }
+        if body.hasAttributes { noteACL(of: body) }
         if attributes?.lifetime != nil { updateDeadline(of: key, change) }
         if isCounted, membership?.before.childrenCount == 0 { updateDeadline(ofParentOf: key, change) }
 
@@ -139,6 +142,7 @@ extension Tree {
             countHidden(body, by: 1)
         }
         if old.body.mayBeInstance { services.replace(old.body, with: body) }
+        if body.hasAttributes { noteACL(of: body) }
         if old.body.hasAttributes || attributes != nil, NodeAttributes(of: old).restartsCountdown(becoming: attributes)
         {
             updateDeadline(of: key, change)

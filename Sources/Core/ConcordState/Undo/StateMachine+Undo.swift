@@ -8,12 +8,14 @@ extension StateMachine {
         let original = tree
         // etcd's clients take an empty store to be at revision 1.
         let last = undo.steps.contains { $0.key.storage.first == Key.etcdMark } ? etcdRevision : revision.rawValue
+        let aclCheck = aclCheck(for: command)
         var seen: Set<Key> = []
         var counters: [(key: Key, next: UInt64)] = []
         for (position, step) in undo.steps.enumerated() {
             do throws(RefusalError) {
                 guard step.isValid, seen.insert(step.key).inserted else { throw RefusalError(.invalidRequest) }
                 try checkMayRun(step, of: command)
+                try aclCheck?.check(step, in: tree)
                 guard !undo.isCheck else { continue }
                 guard position < settings[.nodesChangedMax] else {
                     throw RefusalError(.limitExceeded, number: settings[.nodesChangedMax], setting: .nodesChangedMax)

@@ -131,10 +131,13 @@ package struct TokenRequest: RequestDocument, Sendable {
     package var ttl: String?
     package var requestsPerSecond: UInt64?
     package var certificate: String?
+    package var trustEarlier: Bool?
     /// Chosen by the member if absent. A client that chooses it can retry the request.
     package var secret: String?
 
-    package static var members: [String] { ["roles", "ttl", "requests_per_second", "certificate", "secret"] }
+    package static var members: [String] {
+        ["roles", "ttl", "requests_per_second", "certificate", "trust_earlier", "secret"]
+    }
 
     package init(roles: [String]?, ttl: String?, requestsPerSecond: UInt64?) {
         self.roles = roles
@@ -144,6 +147,7 @@ package struct TokenRequest: RequestDocument, Sendable {
 
     private enum CodingKeys: String, CodingKey {
         case roles, ttl, certificate, secret
+        case trustEarlier = "trust_earlier"
         case requestsPerSecond = "requests_per_second"
     }
 }
@@ -190,11 +194,18 @@ package struct AccessChangeDocument: Codable, Sendable {
     /// The new bearer token, which is shown only here.
     package var token: String?
     package var revision: UInt64
+    /// When a token for the same certificate name was last revoked, since 1970.
+    package var issuedAfterMilliseconds: UInt64?
 
     package init(id: String, token: String?, revision: UInt64) {
         self.id = id
         self.token = token
         self.revision = revision
+    }
+
+    private enum CodingKeys: String, CodingKey {
+        case id, token, revision
+        case issuedAfterMilliseconds = "issued_after_ms"
     }
 }
 

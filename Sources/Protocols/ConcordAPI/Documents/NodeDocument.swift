@@ -12,6 +12,8 @@ package struct NodeDocument: Equatable, Sendable {
         case omitted
         /// The node has no value (a directory).
         case none
+        /// An ACL keeps the value from the reader.
+        case hidden
         /// Encoded as `"value"` if the bytes are UTF-8, and as `"value_base64"` otherwise.
         case bytes([UInt8])
     }
@@ -67,6 +69,7 @@ extension NodeDocument: Codable {
     private enum CodingKeys: String, CodingKey {
         case path, value
         case valueBase64 = "value_base64"
+        case valueHidden = "value_hidden"
         case kind, revision
         case ttlMilliseconds = "ttl_ms"
         case createRevision = "create_revision"
@@ -92,7 +95,7 @@ extension NodeDocument: Codable {
     private static func value(_ members: KeyedDecodingContainer<CodingKeys>) throws -> Value {
         if let text = try members.decodeIfPresent(String.self, forKey: .value) { return .bytes([UInt8](text.utf8)) }
         if let data = try members.decodeIfPresent(Data.self, forKey: .valueBase64) { return .bytes([UInt8](data)) }
-        return members.contains(.value) ? .none : .omitted
+        return members.contains(.value) ? .none : members.contains(.valueHidden) ? .hidden : .omitted
     }
 
     package func encode(to encoder: any Encoder) throws {
@@ -100,6 +103,7 @@ extension NodeDocument: Codable {
         try members.encode(path, forKey: .path)
         switch value {
         case .omitted: break
+        case .hidden: try members.encode(true, forKey: .valueHidden)
         case .none: try members.encodeNil(forKey: .value)
         case .bytes(let bytes):
             if let text = String(validating: bytes, as: UTF8.self) {

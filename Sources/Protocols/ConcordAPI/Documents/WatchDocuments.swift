@@ -221,6 +221,7 @@ extension EventDocument: Codable {
     private enum CodingKeys: String, CodingKey {
         case type, path, value, version, lease, cause
         case valueBase64 = "value_base64"
+        case valueHidden = "value_hidden"
         case createRevision = "create_revision"
         case previousRevision = "previous_revision"
     }
@@ -228,9 +229,10 @@ extension EventDocument: Codable {
     package init(from decoder: any Decoder) throws {
         let members = try decoder.container(keyedBy: CodingKeys.self)
         let bytes = try members.decodeValue(text: .value, base64: .valueBase64)
+        let missing: NodeDocument.Value = members.contains(.valueHidden) ? .hidden : .omitted
         self.init(
             type: try members.decode(String.self, forKey: .type), path: try members.decode(String.self, forKey: .path),
-            value: bytes.map { .bytes($0) } ?? (members.contains(.value) ? .none : .omitted),
+            value: bytes.map { .bytes($0) } ?? (members.contains(.value) ? .none : missing),
             version: try members.decode(UInt64.self, forKey: .version),
             createRevision: try members.decode(UInt64.self, forKey: .createRevision),
             previousRevision: try members.decodeIfPresent(UInt64.self, forKey: .previousRevision),
@@ -244,6 +246,7 @@ extension EventDocument: Codable {
         try members.encode(path, forKey: .path)
         switch value {
         case .omitted: break
+        case .hidden: try members.encode(true, forKey: .valueHidden)
         case .none: try members.encodeNil(forKey: .value)
         case .bytes(let bytes): try members.encodeValue(bytes, text: .value, base64: .valueBase64)
         }

@@ -28,11 +28,14 @@ extension ByteWriter {
         begin(node)
         if withValue {
             write(UInt8(ascii: ","))
-            writeJSONValueMember(shared: node.sharedValue)
+            if node.isValueHidden { writeHiddenValueMember() } else { writeJSONValueMember(shared: node.sharedValue) }
         }
         writeNodeMembers(node)
         write(UInt8(ascii: "}"))
     }
+
+    /// Takes the place of a value that an ACL keeps from the reader.
+    package mutating func writeHiddenValueMember() { writeRaw("\"value_hidden\":true") }
 
     /// Writes the node as it was before its deletion, and the number of nodes deleted.
     package mutating func writeDeletionDocument(_ node: Node, deletedCount: UInt64) {
@@ -102,7 +105,8 @@ extension ReservedBytes {
 extension NodeDocument {
     /// Converts a state machine node to its API representation.
     package init(_ node: Node, withValue: Bool) {
-        let value: Value = withValue ? node.value.map { .bytes($0) } ?? .none : .omitted
+        let value: Value =
+            withValue ? node.value.map { .bytes($0) } ?? (node.isValueHidden ? .hidden : .none) : .omitted
         self.init(
             path: node.key.text, value: value, kind: node.kind.name, revision: node.modifyRevision.rawValue,
             createRevision: node.createRevision.rawValue, version: node.version,

@@ -105,6 +105,7 @@ package final class AuditRecord: Sendable {
             parts.append("ttl \(ttl == 0 ? "never" : DurationText.text(milliseconds: ttl))")
         }
         if let rate = settings.requestsPerSecond { parts.append("rate \(rate)") }
+        if settings.trustsEarlierCertificates { parts.append("trust earlier certificates") }
         return parts.joined(separator: ", ")
     }
 }

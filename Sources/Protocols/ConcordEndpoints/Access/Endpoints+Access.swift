@@ -127,7 +127,9 @@ private struct AccessChange {
         let document = try body(TokenRequest.self)
         let settings = try settings(document)
         guard document.secret == nil, document.certificate == nil, settings != TokenSettings() else {
-            throw Problem(.invalidRequest, "send one or more of roles, ttl and requests_per_second, and nothing else")
+            throw Problem(
+                .invalidRequest,
+                "send one or more of roles, ttl, requests_per_second and trust_earlier, and nothing else")
         }
         return .updateToken(id: id, settings)
     }
@@ -142,6 +144,7 @@ private struct AccessChange {
 
     private func settings(_ document: TokenRequest) throws(Problem) -> TokenSettings {
         var settings = TokenSettings(requestsPerSecond: document.requestsPerSecond)
+        settings.trustsEarlierCertificates = document.trustEarlier == true
         guard document.requestsPerSecond ?? 0 <= AccessLimits.requestsPerSecondMax else {
             throw Problem(.invalidRequest, "requests_per_second must be at most \(AccessLimits.requestsPerSecondMax)")
         }

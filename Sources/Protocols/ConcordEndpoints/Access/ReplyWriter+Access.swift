@@ -15,10 +15,11 @@ indirect enum AccessReply: Sendable {
 }
 
 extension ReplyWriter {
-    func write(applied reply: AccessReply, into writer: inout ByteWriter) {
+    func write(applied reply: AccessReply, _ result: OperationResult, into writer: inout ByteWriter) {
         guard case .change(let id, let token, let status, _) = reply else { return writeMismatch(into: &writer) }
-        let document = AccessChangeDocument(
+        var document = AccessChangeDocument(
             id: String(decoding: id, as: UTF8.self), token: token, revision: revision.rawValue)
+        document.issuedAfterMilliseconds = result.number.map { UInt64(clamping: $0) }
         begin(status, into: &writer)
         write(json: JSONDocument.encode(document), into: &writer)
     }
@@ -64,6 +65,8 @@ extension Problem {
     init(ofAccess refusal: Refusal, for pending: PendingReply) {
         if refusal.code == .unauthenticated {
             self.init(AccessDenial.unauthenticated)
+        } else if refusal.code == .forbidden, let permission = refusal.number {
+            self.init(lacking: ACL.Permissions(rawValue: UInt32(clamping: permission)))
         } else if refusal.number == AccessRule.roleNotFound.rawValue,
             case .access(.change(_, _, _, let roles)) = pending.kind, !roles.isEmpty
         {
@@ -74,6 +77,17 @@ extension Problem {
         } else {
             self.init(.forbidden, "the token's roles do not allow this write; GET /v1/auth/whoami shows its rights")
         }
+    }
+
+    init(lacking permission: ACL.Permissions) {
+        let action =
+            switch permission {
+            case .read: "the node does not let this caller read it"
+            case .write: "the node does not let this caller write it"
+            case .create: "the parent does not let this caller create children"
+            default: "a parent does not let this caller delete children"
+            }
+        self.init(.forbidden, "the ZooKeeper ACL of \(action); name digest:ID:token in the ACL, or use kv:admin")
     }
 
     fileprivate init(broken rule: AccessRule) {

@@ -70,8 +70,10 @@ extension WatchLines {
     static func events(_ events: [Event], withValues: Bool, id: [UInt8]?, bytesMax: Int) -> [WatchPart] {
         var parts: [WatchPart] = []
         var (writer, first) = (ByteWriter(), Revision.zero)
+        var secrets: [WatchPart.Secret] = []
         func close(_ writer: inout ByteWriter) {
-            if writer.count > 0 { parts.append(WatchPart(from: first, writer.bytes)) }
+            if writer.count > 0 { parts.append(WatchPart(from: first, writer.bytes, secrets: secrets)) }
+            secrets = []
             writer = ByteWriter()
         }
         var start = 0
@@ -85,7 +87,7 @@ extension WatchLines {
                 let isWhole = part == 1 && count == rest.count
                 if !isWhole || writer.count >= bytesMax / 4 { close(&writer) }
                 if writer.count == 0 { first = revision }
-                write(
+                secrets += write(
                     rest.prefix(count), revision, part: isWhole ? nil : (part, isLast: count == rest.count),
                     withValues: withValues, id: id, into: &writer)
                 rest = rest.dropFirst(count)
@@ -110,7 +112,8 @@ extension WatchLines {
     private static func write(
         _ events: ArraySlice<Event>, _ revision: Revision, part: (UInt64, isLast: Bool)?, withValues: Bool,
         id: [UInt8]?, into writer: inout ByteWriter
-    ) {
+    ) -> [WatchPart.Secret] {
+        var secrets: [WatchPart.Secret] = []
         begin("events", id, into: &writer)
         writer.writeRaw(",\"revision\":")
         writer.writeJSONNumber(revision.rawValue)
@@ -122,13 +125,21 @@ extension WatchLines {
         writer.writeRaw(",\"events\":[")
         for index in events.indices {
             if index > events.startIndex { writer.writeRaw(",") }
-            write(events[index], withValue: withValues, into: &writer)
+            let value = write(events[index], withValue: withValues, into: &writer)
+            if !value.isEmpty, !events[index].acls.isEmpty {
+                secrets.append(WatchPart.Secret(of: events[index], at: value))
+            }
         }
         writer.writeRaw("]}\n")
+        return secrets
     }
 
     /// - Parameter isDated: whether to include the event's revision and time, as a node's history does.
-    static func write(_ event: Event, withValue: Bool, isDated: Bool = false, into writer: inout ByteWriter) {
+    /// - Returns: where the member with the value is.
+    @discardableResult
+    static func write(_ event: Event, withValue: Bool, isDated: Bool = false, into writer: inout ByteWriter) -> Range<
+        Int
+    > {
         writer.writeRaw(event.kind == .put ? "{\"type\":\"put\",\"path\":" : "{\"type\":\"delete\",\"path\":")
         writer.writeJSONStringLossy(event.key.isRoot ? [Key.separator] : event.key.bytes)
         if isDated {
@@ -137,9 +148,12 @@ extension WatchLines {
             writer.writeRaw(",\"time_ms\":")
             writer.writeJSONNumber(event.wallMilliseconds)
         }
+        var value = 0..<0
         if withValue, event.kind == .put {
             writer.writeRaw(",")
-            writer.writeJSONValueMember(event.value)
+            let start = writer.count
+            if event.isValueHidden { writer.writeHiddenValueMember() } else { writer.writeJSONValueMember(event.value) }
+            value = start..<writer.count
         }
         writer.writeRaw(",\"version\":")
         writer.writeJSONNumber(event.version)
@@ -160,6 +174,7 @@ extension WatchLines {
         writer.writeRaw(",\"cause\":\"")
         writer.writeRaw(event.cause.name)
         writer.writeRaw("\"}")
+        return value
     }
 }
 

@@ -57,7 +57,20 @@ package struct WatchedSubject: WatchEncoder {
 
     package func encode(_ events: [Event]) -> [WatchPart] {
         WatchLines.events(events, withValues: withValues, id: id, bytesMax: eventsBytesMax)
-            .map { WatchPart(from: $0.revision, chunk($0.bytes)) }
+            .map { WatchPart(from: $0.revision, chunk($0.bytes), secrets: $0.secrets) }
+    }
+
+    /// The ranges count from the first line, which follows the size of the chunk.
+    package func hide(_ secrets: [WatchPart.Secret], in bytes: [UInt8]) -> [UInt8] {
+        let lines = isChunked ? bytes.drop { $0 != UInt8(ascii: "\n") }.dropFirst().dropLast(2) : bytes[...]
+        var (writer, kept) = (ByteWriter(), lines.startIndex)
+        for secret in secrets {
+            writer.writeRaw(lines[kept..<lines.startIndex + secret.range.lowerBound])
+            writer.writeHiddenValueMember()
+            kept = lines.startIndex + secret.range.upperBound
+        }
+        writer.writeRaw(lines[kept...])
+        return chunk(writer.bytes)
     }
 
     package func encode(_ notice: WatchNotice) -> [UInt8] {

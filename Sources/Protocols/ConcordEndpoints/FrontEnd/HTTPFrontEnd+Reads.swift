@@ -93,7 +93,10 @@ extension HTTPFrontEnd {
     }
 
     @inline(never) private func mayRead(_ key: Key, in state: StateMachine, on connection: ServedConnection) -> Bool {
-        gateway.identify(connection.request.principal, in: state)?.allows(.kv, .read, key) == true
+        guard let caller = gateway.identify(connection.request.principal, in: state), caller.allows(.kv, .read, key)
+        else { return false }
+        guard state.enforcesACLs, let revision = state.node(key)?.modifyRevision else { return true }
+        return state.showsValue(of: key, writtenAt: revision, to: caller)
     }
 
     @inline(never) private func submit(

@@ -57,7 +57,13 @@ extension Problem {
                 "nothing happened: the disks of too many members are full; delete something, or free disk space, and "
                     + "send it again",
                 retryAfterMilliseconds: ReplicaLimits.noSpaceRetryMilliseconds)
-        case .denied(let denial): self.init(denial)
+        case .denied(let denial):
+            // A read of one node needs this right only to pass an ACL.
+            if case .node = pending.kind, case .forbidden(Right(.kv, .admin, pending.key)) = denial {
+                self.init(lacking: .read)
+            } else {
+                self.init(denial)
+            }
         case .lockTimeout:
             self.init(
                 .lockTimeout, "somebody else held the lock for as long as the request waited; ask again",

@@ -37,7 +37,7 @@ extension ReplyWriter {
                 return write(start: results, timetable, key: pending.key, into: &writer)
             }
             guard let result = results.first, results.count == 1 else { return writeMismatch(into: &writer) }
-            if case .access(let reply) = pending.kind { return write(applied: reply, into: &writer) }
+            if case .access(let reply) = pending.kind { return write(applied: reply, result, into: &writer) }
             if case .coordination(let reply) = pending.kind {
                 return write(result, outcome, for: reply, key: pending.key, into: &writer)
             }

@@ -11,7 +11,7 @@ final class GRPCConnection: EtcdConnection {
     let ledger = CallLedger()
     var isScheduled = false
     private let server: GRPCServer
-    private var credentials = CredentialReader()
+    private var reader = CredentialReader()
     /// Whether the server has frames that did not fit into the channel.
     private var hasUnsent = false
     private var heardAt: UInt64
@@ -116,7 +116,7 @@ final class GRPCConnection: EtcdConnection {
         }
         let token = stream.metadata.first { $0.name == 0 } ?? stream.metadata.first { $0.name == 1 }
         let call = EtcdCall(
-            method, as: credentials.principal(showing: token?.value[...], on: channel, gateway),
+            method, as: reader.credentials(showing: token?.value[...], for: method, on: channel, frontEnd),
             requiresLeader: stream.metadata.contains { $0.name == 2 && $0.value.elementsEqual("true".utf8) }, on: self)
         call.stream = stream
         stream.responder = call

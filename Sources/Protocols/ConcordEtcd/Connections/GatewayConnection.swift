@@ -97,7 +97,7 @@ final class GatewayConnection: EtcdConnection {
             return refuse(request, 405, GRPCStatus(.unimplemented, "concord: etcd's gateway \(reason)"))
         }
         let call = EtcdCall(
-            method, as: frontEnd.caller(of: request, on: channel),
+            method, as: frontEnd.credentials(of: request, for: method, on: channel),
             requiresLeader: request.headers.first("grpc-metadata-hasleader")?.equals("true") == true, on: self)
         self.call = call
         if let timeout = request.headers.first("grpc-timeout") { call.setTimeout(timeout) }

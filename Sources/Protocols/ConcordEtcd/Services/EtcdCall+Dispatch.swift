@@ -22,6 +22,7 @@ extension EtcdCall {
     /// Starts a call that has one request.
     func start(_ message: SharedBytes, _ state: StateMachine) {
         guard accept(bytes: message.range.count, state) else { return }
+        if hasUnknownLogin { return afterCheckingLogin { [self] in start(message, $0) } }
         if !method.isLasting { record.startNanoseconds = gateway.environment.nanoseconds() }
         do throws(GRPCStatus) {
             let reader = ProtoReader(message.storage, in: message.range)
@@ -63,6 +64,7 @@ extension EtcdCall {
     /// Takes the next messages of a stream. The call calls `resume` when it can take more.
     func take(_ messages: [[UInt8]], _ state: StateMachine) {
         guard accept(bytes: messages.reduce(0) { $0 + $1.count }, state) else { return }
+        if hasUnknownLogin { return afterCheckingLogin { [self] in take(messages, $0) } }
         do throws(GRPCStatus) {
             if method == .watch { return try watch(messages) }
             var ids: [Int64] = []

@@ -5,8 +5,8 @@ internal import ConcordModel
 internal import ConcordReplica
 internal import ConcordState
 
-// The Auth service, as a view of Concord's tokens and roles. A user's password and salt yield the secret of its token, so
-// every member can check the token without knowing of the login.
+// The Auth service, as a view of Concord's tokens and roles. A user's password and salt yield the secret of its token,
+// which the client gets only inside a `Login`.
 
 extension EtcdCall {
     private static let administration = EtcdNeed.right(Right(.auth, .admin))
@@ -27,21 +27,23 @@ extension EtcdCall {
         afterBarrier { [self] state in
             guard state.isAccessEnabled else { return end(.authNotEnabled) }
             // One of Concord's own tokens is its own password, whatever the name.
-            if TokenText.principal(of: password[...]).kind == .token { return logIn(with: password) }
+            if TokenText.principal(of: password[...]).kind == .token { return logIn(with: password, ends: false) }
             guard let salt = state.access.token(named: name)?.password?.salt,
                 password.count <= CallLimits.passwordBytesMax
             else { return end(.wrongPassword) }
-            deriveToken(of: name, password: password, salt: salt) { [self] in logIn(with: $0) }
+            let ends = state.featureLevel >= CallLimits.loginsFeatureLevel
+            deriveToken(of: name, password: password, salt: salt) { [self] in logIn(with: $0, ends: ends) }
         }
     }
 
-    private func logIn(with token: [UInt8]) {
+    private func logIn(with token: [UInt8], ends: Bool) {
         guard gateway.member.access.token(of: TokenText.principal(of: token[...])) != nil else {
             return end(.wrongPassword)
         }
         gateway.attribute(channel, to: TokenText.principal(of: token[...]), asEtcd: true)
         if let reason = channel.origin.excess { return refuse(reason) }
-        reply(at: gateway.member.status.revision.rawValue) { $0.add(2, bytes: token) }
+        let text = ends ? Login.text(for: token, at: gateway.wallMilliseconds / 1000) : token
+        reply(at: gateway.member.status.revision.rawValue) { $0.add(2, bytes: text) }
     }
 
     private func deriveToken(

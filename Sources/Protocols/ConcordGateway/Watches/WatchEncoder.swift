@@ -17,18 +17,38 @@ package protocol WatchEncoder: Hashable, Sendable {
     /// Encodes the events of whole revisions, in parts of up to about 1 MiB.
     func encode(_ events: [Event]) -> [WatchPart]
     func encode(_ notice: WatchNotice) -> [UInt8]
+    /// Returns the bytes of a part without the values of some of its secrets.
+    func hide(_ secrets: [WatchPart.Secret], in bytes: [UInt8]) -> [UInt8]
 }
 
 /// Output that a stream sends in one step.
 package struct WatchPart: Sendable {
+    /// A value that an ACL keeps from some watchers. They all share the part, so it is cut out when the part is sent.
+    package struct Secret: Sendable {
+        package let key: Key
+        package let acls: [ACL]
+        /// Where the value is, in the encoder's own terms.
+        package let range: Range<Int>
+
+        package init(of event: Event, at range: Range<Int>) {
+            key = event.key
+            acls = event.acls
+            self.range = range
+        }
+    }
+
     /// The revision of its first event. The parts before it hold all earlier ones.
     package let revision: Revision
     package let bytes: [UInt8]
+    package let secrets: [Secret]
 
-    package init(from revision: Revision, _ bytes: [UInt8]) {
+    package init(from revision: Revision, _ bytes: [UInt8], secrets: [Secret] = []) {
         self.revision = revision
         self.bytes = bytes
+        self.secrets = secrets
     }
+
+    var heldBytes: Int { secrets.reduce(bytes.count) { $1.acls.reduce($0 + $1.key.count) { $0 + $1.bytes.count } } }
 }
 
 package enum WatchContent: Equatable, Sendable {

@@ -22,7 +22,7 @@ final class WatchBatch {
 
     deinit { budget?.usedBytes -= bytesCount }
 
-    private var bytesCount: Int { parts?.reduce(0) { $0 + $1.bytes.count } ?? 0 }
+    private var bytesCount: Int { parts?.reduce(0) { $0 + $1.heldBytes } ?? 0 }
 
     /// Counts an encoded batch against `budget` until it is released.
     func charge(to budget: BatchBudget) {

@@ -127,13 +127,16 @@ final class WatchStream<Encoder: WatchEncoder> {
         }
         switch sending {
         case .listing(let listing):
-            let nodes = listing.rest.next(nodesMax: WatchLimits.eventsPerStep, bytesMax: watcher.channel.streamBytes)
+            let nodes = listing.rest.next(
+                nodesMax: WatchLimits.eventsPerStep, bytesMax: watcher.channel.streamBytes,
+                for: gateway.identify(watcher.principal, in: state))
             if nodes == nil { endListing(gateway) }
             return .bytes(group.encoder.encode(nodes.map(WatchNotice.initial) ?? .synced(revision)))
-        case .batch(let batch): return send(batch, state)
+        case .batch(let batch): return send(batch, state, gateway)
         case .released(let through):
-            return send(group.batch(after: revision, through: through, state, jobs, urgency: urgency), state)
-        case nil: return send(group.batch(after: revision, state, isWhole: false, jobs, urgency: urgency), state)
+            return send(group.batch(after: revision, through: through, state, jobs, urgency: urgency), state, gateway)
+        case nil:
+            return send(group.batch(after: revision, state, isWhole: false, jobs, urgency: urgency), state, gateway)
         }
     }
 
@@ -143,15 +146,19 @@ final class WatchStream<Encoder: WatchEncoder> {
         return earlier == nil || earlier?.parts != nil ? .firstOfUser : .ordinary
     }
 
-    private func send(_ batch: WatchBatch?, _ state: StateMachine) -> Step {
+    private func send(_ batch: WatchBatch?, _ state: StateMachine, _ gateway: Gateway) -> Step {
         guard let batch, !batch.isLost else { return .end(.compacted) }
         if batch.parts == nil, batch.urgency == .firstOfUser { watcher.channel.share.user?.firstBatch = batch }
-        return .bytes(next(of: batch, state))
+        guard let part = next(of: batch, state) else { return .bytes([]) }
+        guard !part.secrets.isEmpty else { return .bytes(part.bytes) }
+        let caller = gateway.identify(watcher.principal, in: state)
+        let hidden = part.secrets.filter { !caller.mayRead($0.key, under: $0.acls) }
+        return .bytes(hidden.isEmpty ? part.bytes : group.encoder.hide(hidden, in: part.bytes))
     }
 
-    private func next(of batch: WatchBatch, _ state: StateMachine) -> [UInt8] {
+    private func next(of batch: WatchBatch, _ state: StateMachine) -> WatchPart? {
         sending = .batch(batch)
-        guard let parts = batch.parts, let through = batch.through else { return [] }
+        guard let parts = batch.parts, let through = batch.through else { return nil }
         let part = Int(partsSent)
         if part + 1 < parts.count {
             partsSent += 1
@@ -164,7 +171,7 @@ final class WatchStream<Encoder: WatchEncoder> {
             revision = through
             isBehind = revision < (group.sendsState ? group.changedAt : state.revision)
         }
-        return part < parts.count ? parts[part].bytes : []
+        return part < parts.count ? parts[part] : nil
     }
 }
 

@@ -14,11 +14,10 @@ struct DigestCredentials {
     /// The claim of one of Concord's tokens, which belongs in the password but counts anywhere.
     var token: Principal? { TokenText.range(in: bytes[...]).map { TokenText.principal(of: bytes[$0]) } }
 
-    /// A token adds an identity that survives its rotation. No password has that one, because it is no Base64 of 20
-    /// bytes. Identities enter the log, so a token in place of the user has only this.
+    /// A token adds its own identity. Identities enter the log, so a token in place of the user has only that.
     var identities: [ACLIdentity] {
         guard let token else { return [identity] }
-        let lasting = ACLIdentity(.digest, Array(token.name) + ":token".utf8)
+        let lasting = ACLIdentity(token: Array(token.name))
         return TokenText.occurs(in: Array(user)) ? [lasting] : [identity, lasting]
     }
 

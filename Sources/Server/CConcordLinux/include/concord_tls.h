@@ -33,6 +33,8 @@ int concord_certificate_key_digest(concord_certificates *list, int index, uint8_
 // In Unix seconds.
 int64_t concord_certificate_not_before(concord_certificates *list, int index);
 int64_t concord_certificate_not_after(concord_certificates *list, int index);
+// The last 48 bits of the serial number.
+uint64_t concord_certificate_stamp(concord_certificates *list, int index);
 // Writes the DNS names of the first certificate that fit, each followed by a zero byte.
 int concord_certificate_host_names(concord_certificates *list, uint8_t *names, int capacity);
 // Whether the usages of the first certificate allow a TLS server.
@@ -42,10 +44,10 @@ int concord_certificate_has_common_key(concord_certificates *list);
 // Compares the names and verifies the signature, but ignores the periods of validity.
 int concord_certificate_is_issued_by(concord_certificates *list, int index, concord_certificates *issuers, int issuer);
 // Without an issuer, makes a self-signed authority. `usage` and `hosts` have the syntax of x509v3_config(5) for
-// extendedKeyUsage and subjectAltName, and may be empty.
+// extendedKeyUsage and subjectAltName, and may be empty. The serial number is random but for its `stamp`.
 int concord_certificate_issue(
     concord_key *key, const char *name, const char *usage, const char *hosts, int64_t not_before, int64_t not_after,
-    concord_certificates *issuer, concord_key *issuer_key, uint8_t *pem, int capacity);
+    uint64_t stamp, concord_certificates *issuer, concord_key *issuer_key, uint8_t *pem, int capacity);
 
 // Contexts. They keep their own references to keys and certificates.
 concord_tls_context *concord_tls_context_new(int allows_version_1_2, int speaks_http);

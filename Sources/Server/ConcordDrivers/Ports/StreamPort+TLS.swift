@@ -44,8 +44,8 @@ extension StreamPort {
         }
         link.channel.lacksTLS = tls?.isRequired == true && link.socket.tls?.stage == .plaintext
         link.channel.subject = link.socket.tls?.peer?.subject
-        if let name = link.socket.tls?.peer?.name {
-            link.channel.certificate = Principal(certificate: Array(name.utf8))
+        if let peer = link.socket.tls?.peer, let name = peer.name, !Principal.isOfPort(name.utf8) {
+            link.channel.certificate = Principal(certificate: Array(name.utf8), issuedAt: peer.issuedAt)
         }
         gateway.markRunnable(link.channel)
         gateway.markDirty(link.channel)

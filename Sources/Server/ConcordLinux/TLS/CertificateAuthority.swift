@@ -14,7 +14,7 @@ package struct CertificateAuthority: Sendable {
     package let identity: TLSIdentity
 
     /// Certificates are backdated for machines whose clocks are behind.
-    private static let backdateSeconds: Int64 = 24 * 3600
+    static let backdateSeconds: Int64 = 24 * 3600
 
     package init(_ identity: TLSIdentity) {
         self.identity = identity
@@ -62,12 +62,14 @@ package struct CertificateAuthority: Sendable {
         }
         let names = hosts.compactMap(alternativeName).joined(separator: ",")
         let notAfter = min(now + Int64(days) * 86_400, issuer?.chain.certificates[0].notAfter ?? .max)
+        let second = UInt64(clamping: now) * 1000
+        let stamp = min(max(SystemClock.wallMilliseconds(), second), second + 999)
         let key = try PrivateKey()
         // Safe: the owners of the handles outlive both calls, and each buffer is passed with its capacity.
         defer { withExtendedLifetime((key, issuer)) {} }
         let certificate = unsafe OpenSSL.bytes(capacity: TLSLimits.identityFileBytesMax) {
             unsafe concord_certificate_issue(
-                key.handle, name, usage, names, now - backdateSeconds, notAfter, issuer?.chain.handle,
+                key.handle, name, usage, names, now - backdateSeconds, notAfter, stamp, issuer?.chain.handle,
                 issuer?.key.handle, $0, $1)
         }
         let encodedKey = unsafe OpenSSL.bytes(capacity: TLSLimits.identityFileBytesMax) {

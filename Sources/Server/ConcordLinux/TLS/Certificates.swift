@@ -12,6 +12,15 @@ package struct Certificate: Equatable, Sendable {
     package let notBefore: Int64
     package let notAfter: Int64
     let keyDigest: [UInt8]?
+    /// The last 48 bits of the serial number.
+    let stamp: UInt64
+
+    /// In milliseconds since 1970. Concord's authority backdates its certificates, and keeps the true time in the serial
+    /// number. For any other, the start of the validity is the best that is known.
+    package var issuedAt: UInt64 {
+        Int64(stamp / 1000) == notBefore + CertificateAuthority.backdateSeconds
+            ? stamp : UInt64(clamping: notBefore) * 1000
+    }
 
     /// The current time in Unix seconds.
     package static var now: Int64 { Int64(SystemClock.wallMilliseconds() / 1000) }
@@ -26,7 +35,8 @@ package struct Certificate: Equatable, Sendable {
                 subject: OpenSSL.bytes(capacity: 1024) { unsafe concord_certificate_subject(list, index, $0, $1) },
                 notBefore: concord_certificate_not_before(list, index),
                 notAfter: concord_certificate_not_after(list, index),
-                keyDigest: OpenSSL.bytes(capacity: 32) { unsafe concord_certificate_key_digest(list, index, $0, $1) })
+                keyDigest: OpenSSL.bytes(capacity: 32) { unsafe concord_certificate_key_digest(list, index, $0, $1) },
+                stamp: concord_certificate_stamp(list, index))
         }
     }
 }

@@ -97,6 +97,8 @@ package struct TLSPeer: Sendable {
     /// The certificate's common name, or else its SPIFFE ID.
     package let name: String?
     package let subject: [UInt8]?
+    /// In milliseconds since 1970.
+    package let issuedAt: UInt64
     /// When the first certificate of its chain expires, in Unix seconds.
     package let expiry: Int64
     let authority: Certificate
@@ -105,6 +107,7 @@ package struct TLSPeer: Sendable {
         guard let own = chain.first, let authority = chain.last else { return nil }
         name = own.name
         subject = own.subject
+        issuedAt = own.issuedAt
         expiry = chain.map(\.notAfter).reduce(.max, min)
         self.authority = authority
     }

@@ -104,6 +104,7 @@ extension HistoryChecker {
                     request.readsOwnState && response.status == 200 && response.headers["concord-leader"] == nil
                     && versions[index...].contains { $0.denial(of: variant) == nil }
                 var reply = (hasLaterRight ? nil : trial.denial(of: variant)) ?? trial.serve(variant)
+                reply = trial.hidingValues(in: reply, to: variant)
                 if !namesState { reply.revision = nil }
                 if !trial.commits.isEmpty || trial.settings != model.settings || trial.quotas != model.quotas {
                     expected.append("a write in the log")

@@ -188,6 +188,7 @@ extension APIRequest {
                 body["certificate"]?.string.map { ["certificate " + $0] },
                 body["roles"]?.elements.map { "role \($0.string ?? "")" }, body["ttl"]?.string.map { ["ttl " + $0] },
                 body["requests_per_second"].map { ["rate \($0)"] },
+                body["trust_earlier"].map { _ in ["trust earlier certificates"] },
             ]
             return [settings.flatMap { $0 ?? [] }.joined(separator: ", ")]
         case "POST /v1/txn":

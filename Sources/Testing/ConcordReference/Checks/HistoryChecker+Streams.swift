@@ -142,7 +142,9 @@ extension HistoryChecker {
                     (isCurrent || !listing.isEmpty) && check(end: line, of: call, as: alone, since: start, at: moment)
                 return isRight ? nil : "\(line) is wrong"
             default:
-                let expected = listing.isEmpty ? due.popFirst() : listing.removeFirst()
+                let expected = (listing.isEmpty ? due.popFirst() : listing.removeFirst()).map {
+                    applyingACLs(to: $0, following: line, of: alone, by: versions[start...max(start, moment.index)])
+                }
                 guard let expected, line == expected + common else { return "\(line) must be \(expected ?? .null)" }
                 guard hasRight(true, to: alone, since: max(line.revision, first.revision), at: moment) else {
                     return "\(line) is forbidden"
@@ -155,6 +157,31 @@ extension HistoryChecker {
         }
         return checkDelay(
             of: call, revision: listing.isEmpty ? due.first?.revision : 0, until: call.conversation.closed)
+    }
+
+    /// A member judges a value when it sends it, by the ACL that the node had when the line was encoded. A value may thus
+    /// be hidden if any of these states hides it, and must be if its own ACL keeps the caller out in all of them.
+    private func applyingACLs(
+        to expected: JSON, following line: JSON, of request: APIRequest, by models: ArraySlice<ClusterModel>
+    ) -> JSON {
+        func shown(_ whole: JSON, _ actual: JSON?, writtenAt written: Int) -> JSON {
+            guard whole.hasValue, let path = whole["path"]?.string else { return whole }
+            let later = models.filter { $0.revision >= written }
+            let isHidden =
+                actual?["value_hidden"] == nil
+                ? !later.contains { $0.passesOwnACL(at: path, writtenAt: written, as: $0.caller(of: request)) }
+                : later.contains { $0.access.isEnabled }
+                    && later.contains { $0.restrictsValue(at: path, writtenAt: written) }
+                    && later.contains { !$0.allows($0.caller(of: request), "kv", "admin", path) }
+            return isHidden ? whole.withHiddenValue : whole
+        }
+        if let node = expected["node"] {
+            return expected + ["node": shown(node, line["node"], writtenAt: node.revision)]
+        }
+        guard let events = expected["events"]?.elements, let actual = line["events"]?.elements,
+            actual.count == events.count
+        else { return expected }
+        return expected + ["events": zip(events, actual).map { shown($0, $1, writtenAt: expected.revision) }]
     }
 
     // MARK: States

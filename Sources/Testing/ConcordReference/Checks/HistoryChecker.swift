@@ -152,7 +152,8 @@ package struct HistoryChecker {
         if open.count > 1 { open.removeAll(where: isNeededLater) }
         let trials = open.map { call in
             var (model, retries) = (model, retries)
-            let reply = retries.serve(call.request, operation: operation, on: &model)
+            let whole = retries.serve(call.request, operation: operation, on: &model)
+            let reply = model.hidingValues(in: whole, to: call.request)
             return (rank: rank(of: call, for: reply), call: call, reply: reply, model: model, retries: retries)
         }
         let due = { [lastEntries] (call: APICall) in lastEntries[ObjectIdentifier(call)] ?? call.ended.index }

@@ -97,7 +97,7 @@ extension RequestGenerator {
         let roles = pick([["r"], ["r"], ["s"], ["r", "s"], ["admin"]])
         let settings: JSON = [
             "roles": needsRoles ? roles : maybe(50, roles), "ttl": maybe(40, pick(["200ms", "1s", "1h", "never"])),
-            "requests_per_second": maybe(40, id == Self.limitedToken ? 5 : 0),
+            "requests_per_second": maybe(40, id == Self.limitedToken ? 5 : 0), "trust_earlier": maybe(30, true),
         ]
         return settings == [:] ? ["roles": roles] : settings
     }

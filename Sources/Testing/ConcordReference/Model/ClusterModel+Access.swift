@@ -16,6 +16,8 @@ struct Access {
     /// The rights of each role, as the API shows them.
     var roles: [String: [JSON]] = [:]
     var tokens: [String: Token] = [:]
+    /// When a token for each certificate name was last revoked. The clients' certificates are older.
+    var revokedCertificates: [String: Int] = [:]
 
     var isEnabled: Bool { !roles.isEmpty }
 
@@ -53,6 +55,10 @@ extension ClusterModel {
             access.tokens[id] = try applying(request.body, to: token)
         default: try change(id, request, issued)
         }
+        if let name = access.tokens[id]?.certificate, request.template == "/v1/auth/tokens/{id}" {
+            if request.body["trust_earlier"]?.isTrue == true { access.revokedCertificates[name] = nil }
+            if request.method == "PUT" { reply = reply.adding(["issued_after_ms": access.revokedCertificates[name]]) }
+        }
         if ["POST /v1/auth/init", "PUT /v1/auth/tokens/{id}"].contains(request.route) { reply.status = 201 }
         if request.method == "POST" || reply.status == 201, request.body["certificate"] == nil {
             reply = reply.adding(["token": issued ?? "a token with the digest in the log"])
@@ -63,7 +69,9 @@ extension ClusterModel {
 
     private mutating func initialize(_ body: JSON, id: String, _ issued: String?) throws(ModelReply) {
         guard access.isEnabled == (body["reset"]?.isTrue ?? false) else { throw .problem("conflict") }
-        access.tokens = access.tokens.filter { !allows(ModelCaller(id: $0, roles: $1.roles), "auth", "admin") }
+        for (id, token) in access.tokens where allows(ModelCaller(id: id, roles: token.roles), "auth", "admin") {
+            revoke(id)
+        }
         guard access.tokens[id] == nil else { throw .problem("conflict") }
         access.tokens[id] = Access.Token(text: issued, roles: ["admin"])
         access.roles["admin"] = Access.allRights
@@ -71,12 +79,17 @@ extension ClusterModel {
         access.roles["anonymous"] = Access.allRights.dropLast() + [["scope": "etcd", "level": "write", "prefix": ""]]
     }
 
+    private mutating func revoke(_ id: String) {
+        guard let name = access.tokens.removeValue(forKey: id)?.certificate, featureLevel >= 7 else { return }
+        access.revokedCertificates[name] = max(wallMilliseconds, access.revokedCertificates[name] ?? 0)
+    }
+
     /// Updates, rotates or revokes a token.
     private mutating func change(_ id: String, _ request: APIRequest, _ issued: String?) throws(ModelReply) {
         guard var token = access.tokens[id], clock < token.expiresAt ?? .max else { throw .problem("not_found") }
         switch request.method {
         case "PATCH": access.tokens[id] = try applying(request.body, to: token)
-        case "DELETE": access.tokens[id] = nil
+        case "DELETE": revoke(id)
         default:
             guard token.certificate == nil else { throw .problem("conflict") }
             let overlap = (request.body["overlap"]?.string ?? "24h").milliseconds ?? 0

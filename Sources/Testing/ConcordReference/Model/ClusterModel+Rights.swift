@@ -18,6 +18,7 @@ extension ClusterModel {
 
     func caller(showing text: String?, certificate: String? = nil) -> ModelCaller? {
         guard access.isEnabled else { return ModelCaller(isUnrestricted: true) }
+        let certificate = certificate.flatMap { access.revokedCertificates[$0] == nil ? $0 : nil }
         let found = access.tokens.first { _, token in
             guard clock < token.expiresAt ?? .max else { return false }
             guard let text else { return token.certificate != nil && token.certificate == certificate }

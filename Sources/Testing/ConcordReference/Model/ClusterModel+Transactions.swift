@@ -10,6 +10,7 @@ extension ClusterModel {
     }
 
     private mutating func transact(_ request: APIRequest) throws(ModelReply) -> ModelReply {
+        for comparison in request.body["if"]?.elements ?? [] { try checkACLs(ofComparison: comparison) }
         let succeeded = request.body["if"]?.elements.allSatisfy(holds) ?? true
         let steps = request.body[succeeded ? "then" : "else"]?.elements ?? []
         let original = self

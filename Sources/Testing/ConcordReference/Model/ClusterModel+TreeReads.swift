@@ -10,7 +10,10 @@ extension ClusterModel {
         if request.flag("history") { return try history(request, at: at) }
         let tree = archive.revisions[at].nodes
         guard let node = tree[path] else { throw .problem("not_found", ["path": path]) }
-        guard request.flag("children") else { return read(node, request) }
+        guard request.flag("children") else {
+            try checkReading([(path, node)], for: request)
+            return read(node, request)
+        }
 
         let all = tree.listing(of: path, isRecursive: request.flag("recursive"))
         let headers = ["etag": request.flag("recursive") ? JSON.null : .string("\"c\(node.childRevision)\"")]

@@ -137,6 +137,7 @@ extension ClusterModel {
         }
         if case .sequential(let prefix) = write.kind { return try createSequential(write, prefix: prefix) }
         try check(write.tokens, needing: locks(guarding: path, andBelow: write.isRecursive))
+        try checkACLs(of: write)
         switch write.kind {
         case .put, .sequential:
             try checkSize(of: path, write.value)
@@ -226,6 +227,7 @@ extension ClusterModel {
         var number = (nodes[write.path]?.sequence ?? 0) + 1
         while nodes[path(number)] != nil { number += 1 }
         try check(write.tokens, needing: locks(guarding: path(number), andBelow: false))
+        try checkACLs(of: write)
         try checkSize(of: path(number), write.value)
         let result = try create(path(number), write)
         nodes[write.path]?.sequence = number

@@ -29,6 +29,7 @@ extension ClusterModel {
             let path = step.key
             do throws(ModelReply) {
                 try check(request.fencingTokens, needing: locks(guarding: path, andBelow: false))
+                try checkACLs(ofUndo: step, at: path)
                 guard !isCheck else { continue }
                 guard index < setting("nodes_changed_max") else { throw .problem("limit_exceeded") }
                 let last = nodes[path] == nil ? deletedSequences(of: path, after: floor - 1).last : nil
@@ -97,6 +98,7 @@ extension ClusterModel {
         guard at == revision || at >= floor else { throw .problem("compacted", ["revision": min(floor, revision)]) }
         let all = archive.revisions[at].nodes.sorted(in: Scope(path: path, name: "subtree"))
         let (page, hasMore) = all.filter { $0.key > request.cursor?.after ?? "/" }.page(limit: request.number("limit"))
+        if request.flag("values") { try checkReading(page, for: request) }
         let keys = page.map { path, node -> JSON in
             let survivor = nodes[path].flatMap { $0.createRevision == node.createRevision ? $0 : nil }
             let next = deletedSequences(of: path, after: at) + [survivor?.nextSequence ?? 0, survivor?.sequence ?? 0]

@@ -241,7 +241,7 @@ extension ClusterModel {
         if ["/zookeeper", "/zookeeper/quota"].contains(path) {
             return builtIn(code, hasChildren: path == "/zookeeper")
         }
-        let node = try node(path, needing: code == .exists ? 0 : code == .getACL ? 17 : 1, caller)
+        let node = try node(path, needing: code == .exists && !access.isEnabled ? 0 : code == .getACL ? 17 : 1, caller)
         switch code {
         case .getData: return JuteCoding.buffer(path == "/" ? [] : node.value) + stat(of: path)
         case .getChildren, .getChildren2:

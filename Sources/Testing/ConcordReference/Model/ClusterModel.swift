@@ -31,6 +31,8 @@ struct ClusterModel {
 
     /// What the log says about the command that is being applied; `nil` for a request that is not in the log.
     var command: LoggedCommand?
+    /// The caller of the request that is being served.
+    private(set) var writer: ModelCaller?
     /// The second that the answering member's wall clock shows, in milliseconds, if the response is known.
     var responseDate: Int?
     /// What the next revision will contain.
@@ -69,6 +71,7 @@ struct ClusterModel {
     /// Answers a request whose caller has the rights for it. A refused request changes nothing.
     mutating func serve(_ request: APIRequest) -> ModelReply {
         var changed = self
+        changed.writer = caller(of: request)
         var reply: ModelReply
         do {
             reply = try changed.route(request)

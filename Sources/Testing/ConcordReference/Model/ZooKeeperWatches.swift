@@ -65,7 +65,7 @@ struct ZooKeeperWatches {
     {
         switch request {
         case .read(let code, let path, let setsWatch):
-            if setsWatch, code == .exists, model.allows(caller, "read", path) {
+            if setsWatch, code == .exists, model.allows(caller, "read", path), model.nodes[path] == nil {
                 watches.insert(Watch(.data, path))
             }
             let body = try model.read(code, path, watches: setsWatch, as: caller)

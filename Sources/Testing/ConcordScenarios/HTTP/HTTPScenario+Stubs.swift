@@ -29,6 +29,8 @@ extension HTTPScenario {
         static func parse(_ answer: QueryResult) {}
 
         func encode(_ state: (), at revision: Revision) -> [UInt8] { note(fixedState ?? word(revision.rawValue)) }
+        func hide(_ secrets: [WatchPart.Secret], in bytes: [UInt8]) -> [UInt8] { [] }
+
         func encode(_ events: [Event]) -> [WatchPart] {
             events.isEmpty ? [] : note(events.map { WatchPart(from: $0.revision, word($0.revision.rawValue)) })
         }

@@ -7,7 +7,7 @@ extension StateContents {
         case globals = 1
         case node, directory, event, origin, client, outcome, lease, lock, waiter, pathGuard, topic, message, deadline
         case role = 16
-        case token, etcd, room, quota, charge
+        case token, etcd, room, quota, charge, revocation
 
         /// The fields in docs/formats.md, each as `name:size:flag`, where the flag says whether it is present. The size
         /// is 8 unless given; `t` is a text after its length, `a` attributes, `s` settings, and `r` the rest.
@@ -38,6 +38,7 @@ extension StateContents {
             case .room: "memory disk least"
             case .quota: "key:t bytes keys pace written at"
             case .charge: "pool:1 name:16 account amount"
+            case .revocation: "key:t time"
             }
         }
     }
@@ -129,7 +130,8 @@ extension StateContents {
             case .client: return 128
             case .outcome where key.bytes.first == UInt8(ascii: "c"): return 128 + 16 * Int(self["count"])
             case .outcome where key.bytes.first == UInt8(ascii: "k"): return 127 + contents + 16 * Int(self["count"])
-            case .globals, .directory, .origin, .outcome, .deadline, .role, .token, .etcd, .room, .quota, .charge:
+            case .globals, .directory, .origin, .outcome, .deadline, .role, .token, .etcd, .room, .quota, .charge,
+                .revocation:
                 return 0
             }
         }
@@ -192,7 +194,7 @@ extension StateContents {
                 let name = key.bytes + [0] + bigEndian(self["offset"])
                 return stream(14, "revision clock", [], [name, text("value")]).finish()
             case .deadline: return stream(15, "deadline key").finish()
-            case .role, .token, .charge: return SipHash128.hash(bytes)
+            case .role, .token, .charge, .revocation: return SipHash128.hash(bytes)
             case .room: return stream(19, "memory disk least").finish()
             case .quota: return stream(20, "bytes keys pace written at key").finish()
             case .etcd:

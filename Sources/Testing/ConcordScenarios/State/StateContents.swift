@@ -6,7 +6,7 @@ import ConcordState
 /// All that a state holds, read from its image as docs/formats.md describes it.
 struct StateContents {
     private(set) var records: [Record] = []
-    private var tables = [[Record]](repeating: [], count: Int(Kind.charge.rawValue) + 1)
+    private var tables = [[Record]](repeating: [], count: Int(Kind.revocation.rawValue) + 1)
 
     init(_ state: StateMachine, parsed: inout [UInt128: Record]) throws {
         var writer = StateImageWriter(state)

@@ -220,7 +220,8 @@ extension StateScenario {
         let former = state.members.members.map(\.id)
         state.resetForNewCluster(revision: Revision(revision), epoch: Epoch(9), members: [member(4)])
         let after = try contents()
-        for kind in [StateContents.Kind.node, .directory, .client, .lock, .message, .role, .token, .quota] {
+        for kind in [StateContents.Kind.node, .directory, .client, .lock, .message, .role, .token, .quota, .revocation]
+        {
             try require(before[kind].elementsEqual(after[kind], by: ===), "a new cluster has another \(kind)")
         }
         let found = [

@@ -145,7 +145,8 @@ extension StateScenario {
         case .topic: all[.message].contains { $0.key == record.key }
         case .role: all[.token].contains { $0.bytes.firstRange(of: record.bytes[1..<10]) != nil }
         case .etcd: all[.lease].contains { $0.has("etcd") }
-        case .globals, .event, .waiter, .pathGuard, .message, .deadline, .token, .room, .quota, .charge: false
+        case .globals, .event, .waiter, .pathGuard, .message, .deadline, .token, .room, .quota, .charge, .revocation:
+            false
         }
     }
 

@@ -75,6 +75,7 @@ extension Tool {
         var request = TokenRequest(
             roles: parsed[AccessDeclaration.roles], ttl: parsed[AccessDeclaration.ttl],
             requestsPerSecond: parsed[AccessDeclaration.rate].map { UInt64($0) })
+        if parsed[AccessDeclaration.trustEarlier] { request.trustEarlier = true }
         switch parsed.command.last {
         case "create":
             guard request.roles != nil else { return failUsage("a token needs at least one '--role'") }
@@ -86,8 +87,11 @@ extension Tool {
             }
             return try await changeAccess("PUT", "tokens/\(URLComponent.encoded(id))", JSONDocument.encode(request))
         case "update":
-            guard request.roles != nil || request.ttl != nil || request.requestsPerSecond != nil else {
-                return failUsage("give at least one of '--role', '--ttl' and '--rate'")
+            guard
+                request.roles != nil || request.ttl != nil || request.requestsPerSecond != nil
+                    || request.trustEarlier != nil
+            else {
+                return failUsage("give at least one of '--role', '--ttl', '--rate' and '--trust-earlier'")
             }
             return try await changeAccess("PATCH", "tokens/\(URLComponent.encoded(id))", JSONDocument.encode(request))
         case "rotate":
@@ -157,6 +161,10 @@ extension Tool {
         console.print(
             isJSON ? ToolJSON.text(of: reply) : Tool.sanitized(reply.token ?? "\(reply.id)  revision \(reply.revision)")
         )
+        if !isJSON, let time = reply.issuedAfterMilliseconds {
+            let date = Tool.time(time)
+            console.print("A token for this name was revoked at \(date), so only certificates issued since then work.")
+        }
         return .success
     }
 

@@ -24,6 +24,8 @@ enum AccessDeclaration {
         help: "Requests per second that each member accepts with this token; 0 for no limit.")
     static let certificate = OptionalFlag(
         "certificate", .text.named("NAME"), help: "Accept client certificates with this common name, and no secret.")
+    static let trustEarlier = Switch(
+        "trust-earlier", help: "Also accept certificates from before a token for their name was revoked.")
     static let overlap = Flag("overlap", duration, default: "24h", help: "How long the old secret remains valid.")
     static let out = OptionalFlag(
         "out", short: "o", .path(), help: "Write the token to this file, readable only by you, instead of printing it.")
@@ -64,11 +66,13 @@ enum AccessDeclaration {
                 flags: [firstID, keepAnonymous, reset, out],
                 examples: [.init("token init --socket /var/lib/concord/admin.sock -o admin.token", "Require tokens")]),
             CommandDeclaration(
-                "create", summary: "Creates a token.", arguments: [id], flags: [roles, ttl, rate, certificate, out],
+                "create", summary: "Creates a token.", arguments: [id],
+                flags: [roles, ttl, rate, certificate, trustEarlier, out],
                 examples: [.init("token create billing --role app --ttl 90d", "Print a token for 90 days")]),
             CommandDeclaration(
                 "update", summary: "Changes a token's roles, expiry or rate.", arguments: [id],
-                flags: [roles, ttl, rate], examples: [.init("token update billing --ttl 90d", "Extend a token")]),
+                flags: [roles, ttl, rate, trustEarlier],
+                examples: [.init("token update billing --ttl 90d", "Extend a token")]),
             CommandDeclaration(
                 "rotate", summary: "Gives a token a new secret. Its roles, expiry and leases remain.", arguments: [id],
                 flags: [overlap, out], examples: [.init("token rotate billing -o billing.token", "Replace the file")]),

@@ -57,7 +57,8 @@ extension Tool {
     func show(_ change: NodeChange, _ revision: UInt64, timeMilliseconds: UInt64? = nil) {
         let isPut = change.kind == .put
         if isJSON {
-            let value: NodeDocument.Value = isPut ? change.value.map { .bytes($0.bytes) } ?? .none : .omitted
+            let missing: NodeDocument.Value = change.isValueHidden ? .hidden : isPut ? .none : .omitted
+            let value = change.value.map { .bytes($0.bytes) } ?? missing
             let event = EventDocument(
                 type: isPut ? "put" : "delete", path: change.path, value: value, version: change.version,
                 createRevision: change.createRevision, previousRevision: change.previousRevision, lease: change.lease,
@@ -70,6 +71,7 @@ extension Tool {
         if let value = change.value {
             words.append(value.string.map(Tool.sanitized) ?? "(\(value.bytes.count) bytes)")
         }
+        if change.isValueHidden { words.append("(hidden by an ACL)") }
         console.print(words.joined(separator: " "))
     }
 }

@@ -58,7 +58,7 @@ import Testing
         let away = harness.followers.min() ?? 0
         harness.unreachable = [away]
         pass(seconds: 6)
-        for (member, page) in [(harness.leader, "replace-a-member.md."), (away, "lost-quorum.md.")] {
+        for (member, page) in [(harness.leader, "replace-a-member.md."), (away, "restore.md.")] {
             let found = Diagnosis(harness.replicas[member], wallMilliseconds: 0, namesTokens: true).findings
             #expect(found.first { $0.id == "member_down" }?.advice.hasSuffix(page) == true)
         }

@@ -13,9 +13,6 @@ static const struct concord_page pages[] = {
     {"/docs/guides/runbooks/full-disk.md", (const char *)(const unsigned char[]){
 #embed "../../../docs/guides/runbooks/full-disk.md"
         , 0}},
-    {"/docs/guides/runbooks/lost-quorum.md", (const char *)(const unsigned char[]){
-#embed "../../../docs/guides/runbooks/lost-quorum.md"
-        , 0}},
     {"/docs/guides/runbooks/replace-a-member.md", (const char *)(const unsigned char[]){
 #embed "../../../docs/guides/runbooks/replace-a-member.md"
         , 0}},

@@ -159,7 +159,7 @@ package struct Diagnosis {
             let remedy =
                 2 * voters.count(where: { !isDown($0) }) > voters.count
                 ? "If its data is lost, a new member must --join in its place: docs/guides/runbooks/replace-a-member.md."
-                : "Only if a majority has lost its data, see docs/guides/runbooks/lost-quorum.md."
+                : "Only if a majority has lost its data, see docs/guides/runbooks/restore.md."
             return add(
                 "member_down", .error, subject: name, "Nothing has come from \(name) for \(Diagnosis.span(silence)).",
                 advice:

@@ -50,7 +50,7 @@ extension DeployPlan {
 
     mutating func replace(_ new: NamedAddress) throws(DeployStop) {
         let name = try chosen(new.name)
-        let cluster = try cluster { .refused("the cluster does not answer: see guides/runbooks/lost-quorum.md\n\($0)") }
+        let cluster = try cluster { .refused("the cluster does not answer: see guides/runbooks/restore.md\n\($0)") }
         let lost = try onlyMember(name, in: cluster)
         guard lost?.isSilent != false else { throw .refused("the leader still hears \(name): stop it first") }
         guard lost == nil || cluster.featureLevel >= DeployLimits.featureLevelFloor else {

@@ -24,6 +24,8 @@ class Rule:
     varying: str = ""
     # The lines of the output may come in any order.
     unordered: bool = False
+    # The lines of the output, if the page shows those of another of its plans.
+    prints: tuple[str, ...] = ()
 
     def __or__(self, other):
         return Rule(*(getattr(other, it.name) or getattr(self, it.name) for it in fields(self)))
@@ -59,7 +61,63 @@ def runbook(rules, before="true", after="true"):
 
 MACHINES = "machine a 10.0.0.1; machine b 10.0.0.2; machine c 10.0.0.3"
 
-DEPLOYMENT = {
+RESTORE = "docs/guides/runbooks/restore.md"
+MOVED = "moved the data to /var/lib/concord.old-…"
+
+
+def restored(name, address):
+    return Rule(varying=NUMBER, prints=(
+        "concordd restore: waiting 15s for the old cluster's last leases to end",
+        "restored 1 nodes into /var/lib/private/concord",
+        "cluster 1", f"member 1 {name} {address}:7401", "revision 1", "epoch 1"))
+
+
+def alternatives(plans):
+    """Plans for readers who take different ways through a page. Each skips the commands that only the others name."""
+    skips = {key: SKIPPED for plan in plans.values() for key in plan.rules}
+    return {name: replace(plan, rules=skips | plan.rules) for name, plan in plans.items()}
+
+
+NO_LEADER = NUMBERS | Rule(code=1, repeated=True)
+KEEPS_DATA_AND_FENCES = """[ $(concord get /greeting) = hello ] &&
+    [ $(concord lock /job -- printenv CONCORD_FENCING_TOKEN) -gt $(cat ~/unseen-token) ]"""
+
+RESTORES = alternatives({
+    f"{RESTORE}@standby": Plan({
+        "concord doctor": NO_LEADER | Rule(prints=("error: d knows no leader…was 9 s ago. [no_leader]", "…")),
+        "clear --all": Rule(prints=("…", *(f"{m}: cannot be reached, and is left out" for m in "abc"), f"d: {MOVED}")),
+        "mkdir -p lost": Rule(),
+        "restore d": restored("d", "10.0.0.4"),
+        "start &&": Rule(prints=("d: ready",), after=f"""
+            await 'voters 1' && {KEEPS_DATA_AND_FENCES} && concord put /second-site yes"""),
+        "deploy add": Rule(before="reconnect a b c && for m in a b c; do await \"is_superseded $m\"; done"),
+        "clear $m": Rule(),
+        "start a b c": Rule(),
+        "demote d": NUMBERS,
+    }, follows=("docs/guides/deploy.md",), before="""
+        machine d 10.0.0.4
+        (cd ~/concord-admin && . ./admin.env &&
+            concord-deploy add --observer d=10.0.0.4 && concord-deploy install d && concord-deploy start d &&
+            cut_off d && concord lock /job -- printenv CONCORD_FENCING_TOKEN >~/unseen-token) &&
+            cut_off a b c && reconnect d""", after=f"""
+        await 'concord doctor' && [[ $(concord member list) =~ \\ d\\ +observer ]] &&
+            ssh d systemctl stop concord && [ $(concord get /second-site) = yes ] && {KEEPS_DATA_AND_FENCES}"""),
+    RESTORE: runbook({
+        "snapshot inspect": TIMES,
+        "clear --all": Rule(),
+        "restore a monday": NUMBERS,
+        "start &&": Rule(),
+    }, before="concord snapshot save monday.snapshot && concord put /greeting later"),
+    f"{RESTORE}@survivor": runbook({
+        "concord doctor": NO_LEADER,
+        "clear --all": Rule(prints=(f"a: {MOVED}", "b: has no data", "c: has no data")),
+        "concordd verify": NUMBERS,
+        "restore a --survivor": restored("a", "10.0.0.1"),
+        "start &&": Rule(),
+    }, before="concord -e https://10.0.0.1:7400 get /greeting && lose_disk b && lose_disk c"),
+})
+
+DEPLOYMENT = RESTORES | {
     "docs/guides/deploy.md": Plan({
         "docker/debian/build": SKIPPED,
         "concord-deploy init": Rule(before="provide_package"),
@@ -103,15 +161,6 @@ DEPLOYMENT = {
         "--dry-run": Rule(before="concord put /greeting oops"),
     }, before="""concord snapshot save monday.snapshot &&
         concord put --parents /shop/currency EUR && concord put /shop/open yes"""),
-    "docs/guides/runbooks/restore.md": runbook({
-        "snapshot inspect": NUMBERS,
-        "restore a": NUMBERS,
-    }, before="concord snapshot save monday.snapshot && concord put /greeting later"),
-    "docs/guides/runbooks/lost-quorum.md": runbook({
-        "concord doctor": NUMBERS | Rule(code=1, repeated=True),
-        "concordd verify": NUMBERS,
-        "restore a": NUMBERS,
-    }, before="concord -e https://10.0.0.1:7400 get /greeting && lose_disk b && lose_disk c"),
     "docs/guides/sites.md": runbook({
         "add --observer": Rule(before="machine d 10.0.0.4"),
         "demote d": Rule(after="""concord-deploy restart d && concord member promote d -w &&
@@ -120,14 +169,6 @@ DEPLOYMENT = {
             concord-deploy start &&
             [[ $(concord member list) =~ \\ b\\ +observer.*c=0 ]] && concord-deploy remove b"""),
     }),
-    "docs/guides/runbooks/standby.md": Plan({"restore d": NUMBERS}, follows=("docs/guides/deploy.md",), before="""
-        machine d 10.0.0.4
-        (cd ~/concord-admin && . ./admin.env &&
-            concord-deploy add --observer d=10.0.0.4 && concord-deploy install d && concord-deploy start d &&
-            ssh d systemctl stop concord && concord lock /job -- printenv CONCORD_FENCING_TOKEN >~/unseen-token)
-        destroy a; destroy b; destroy c""", after="""
-        await 'voters 1' && [ $(concord get /greeting) = hello ] &&
-            [ $(concord lock /job -- printenv CONCORD_FENCING_TOKEN) -gt $(cat ~/unseen-token) ]"""),
     "docs/guides/runbooks/full-disk.md": runbook({
         "concord doctor#1": NUMBERS | Rule(code=1, repeated=True),
         "df -h": NUMBERS | Rule(before="grow_disk c"),

@@ -72,6 +72,19 @@ destroy() {
     rm "$MACHINES/$1"
 }
 
+# Takes running machines off the network, and out of the reach of ssh.
+cut_off() {
+    local name
+    for name; do ip link set "to-$name" down && mv "$MACHINES/$name"{,.away} || return; done
+}
+
+reconnect() {
+    local name
+    for name; do mv "$MACHINES/$name"{.away,} && ip link set "to-$name" up || return; done
+}
+
+is_superseded() { ssh "$1" 'journalctl -u concord | grep cluster_superseded && ! systemctl is-active concord'; }
+
 # Makes the disk of a machine as small as what it holds, or large again.
 fill_disk() { ssh "$1" 'mount -o "remount,size=$(df --output=used /var | tail -n 1 | tr -d " ")k" /var'; }
 grow_disk() { ssh "$1" mount -o remount,size=100G /var; }

@@ -67,6 +67,14 @@ import Testing
         #expect(client.status == 200 && !works(old))
     }
 
+    @Test func `a watch that began with a login while access control was off goes on when it is on again`() {
+        let login = logIn(at: etcd.leader)
+        #expect(etcd.begin("auth/disable", "", token: login, at: etcd.leader).status == 200)
+        let watch = etcd.begin("watch", #"{"create_request":{"key":"YQ=="}}"#, token: login)
+        #expect(etcd.result("auth/enable") == "ok" && etcd.result("kv/put", #"{"key":"YQ=="}"#, token: login) == "ok")
+        #expect(watch.takeBody().contains("events"))
+    }
+
     @Test func `beside members of the last release, a login is a plain token`() {
         let tests = LoginTests(level: ModelLimits.featureLevelFloor)
         #expect(tests.etcd.fetch("GET /v1/kv?children", token: tests.logIn()).status == 200)

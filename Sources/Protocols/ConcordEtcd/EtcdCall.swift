@@ -146,7 +146,10 @@ final class EtcdCall {
 
     func afterCheckingLogin(_ body: @escaping (StateMachine) -> Void) {
         afterBarrier { [self] state in
-            principal = unknownLogin.take().flatMap { frontEnd.principal(of: $0, for: method) } ?? .invalid
+            if let login = unknownLogin.take() {
+                principal =
+                    frontEnd.principal(of: login, by: state.access.token(named: login.id), for: method) ?? .invalid
+            }
             gateway.attribute(channel, to: principal, asEtcd: true)
             body(state)
         }

@@ -1,11 +1,12 @@
 internal import ConcordAPI
 internal import ConcordGateway
 internal import ConcordModel
+internal import ConcordReplica
 
 /// Who a call claims to come from.
 struct Credentials {
     var principal: Principal
-    /// A login that fits no secret at this member, which may only be behind.
+    /// A login that fits no secret at this member, which may only be behind, or have access control off.
     var unknownLogin: Login?
 }
 
@@ -37,7 +38,8 @@ struct CredentialReader {
             return Credentials(principal: principal)
         }
         if let login = Login(token) {
-            return frontEnd.principal(of: login, for: method).map { Credentials(principal: $0) }
+            let user = gateway.member.access.token(named: login.id)
+            return frontEnd.principal(of: login, by: user, for: method).map { Credentials(principal: $0) }
                 ?? Credentials(principal: .invalid, unknownLogin: login)
         }
         let principal = TokenText.principal(of: token)
@@ -49,8 +51,8 @@ struct CredentialReader {
 extension EtcdFrontEnd {
     /// Checks a login that is not in use here.
     /// - Returns: `nil` if it fits no secret, and `.invalid` if it has ended.
-    func principal(of login: Login, for method: EtcdMethod?) -> Principal? {
-        guard let principal = login.principal(gateway) else { return nil }
+    func principal(of login: Login, by user: AccessToken?, for method: EtcdMethod?) -> Principal? {
+        guard let principal = login.principal(of: user) else { return nil }
         let (issuedAt, now) = (login.issuedSeconds * 1000, gateway.wallMilliseconds)
         guard max(issuedAt, now) - min(issuedAt, now) < CallLimits.loginMilliseconds else {
             // etcd asks no token of a renewal, so its clients do not log in again to keep their locks in a failover.

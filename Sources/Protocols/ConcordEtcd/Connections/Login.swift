@@ -1,7 +1,5 @@
 internal import ConcordAPI
-internal import ConcordGateway
 internal import ConcordModel
-internal import ConcordReplica
 
 /// What `Authenticate` returns for a password: the user's token with a masked secret, a dot, and the second of issue.
 ///
@@ -10,7 +8,7 @@ internal import ConcordReplica
 struct Login {
     let text: [UInt8]
     private let masked: ArraySlice<UInt8>
-    private let id: [UInt8]
+    let id: [UInt8]
     /// Since 1970.
     let issuedSeconds: UInt64
 
@@ -29,11 +27,9 @@ struct Login {
         mask(token[...], digest: SHA256.digest(token[...]), seconds: seconds) + ".\(seconds)".utf8
     }
 
-    /// Returns the claim of the token in it, or `nil` if this member knows no such secret.
-    func principal(_ gateway: Gateway) -> Principal? {
-        guard let user = gateway.member.access.token(named: id), case .digest(let current) = user.proof else {
-            return nil
-        }
+    /// Returns the claim of the token in it, or `nil` if that is not the secret of the user with its id.
+    func principal(of user: AccessToken?) -> Principal? {
+        guard let user, case .digest(let current) = user.proof else { return nil }
         for digest in [current, user.previousDigest] {
             let claim = TokenText.principal(of: Login.mask(masked, digest: digest, seconds: issuedSeconds)[...])
             if claim.digest.equalsInConstantTime(digest) { return claim }

@@ -23,6 +23,7 @@ struct StateComparison {
         // The image's hash covers these.
         case "origins", "compiled", "detail": .skip
         case "bodyBytesMax": .bound { $0 as? Int ?? 0 >= $1 as? Int ?? .max }
+        case "hasACLs": .bound { $0 as? Bool == true || $1 as? Bool == false }
         case "lengths": .bound { ~($0 as? UInt64 ?? 0) & ($1 as? UInt64 ?? .max) == 0 }
         default: nil
         }

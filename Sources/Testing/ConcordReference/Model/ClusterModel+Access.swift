@@ -33,6 +33,9 @@ extension ClusterModel {
         let id = request.names.first ?? request.body["id"]?.string ?? "admin"
         let issued = request.body["secret"]?.string.map { "concord_\(id)_\($0)" } ?? command?.issuedToken
         var reply = ModelReply(200, ["id": id, "revision": nextRevision])
+        guard featureLevel >= 7 || request.body["trust_earlier"] == nil else {
+            throw .problem("conflict", ["retryable": true])
+        }
         guard access.isEnabled || request.template == "/v1/auth/init" else { throw .problem("conflict") }
         switch request.route {
         case "POST /v1/auth/init": try initialize(request.body, id: id, issued)

@@ -75,6 +75,7 @@ extension EtcdScenario {
         facts.lastSecret += 1
         users.users = ["boss": EtcdUsers.User(secret: facts.lastSecret, roles: ["admin"])]
         users.roles = ["admin": []]
+        users.revokedCertificates = []
         facts.tokens.append(.token(text, user: "boss", secret: facts.lastSecret))
     }
 
@@ -225,7 +226,8 @@ extension EtcdScenario {
         try call(.auth("Authenticate", "authenticate"), request, subject: subject(name)) { exchange in
             guard users.isEnabled else { throw EtcdStatus(9, etcd: "authentication is not enabled") }
             if let shown {
-                guard users.name(of: shown) != nil else { throw EtcdStatus.wrongPassword }
+                // A login ends with its time, and is no password.
+                guard users.name(of: shown) != nil, !text.contains(".") else { throw EtcdStatus.wrongPassword }
                 return header().with(2, "token", text: text)
             }
             guard let user = users.users[name], user.password == text, !text.isEmpty else {

@@ -17,6 +17,8 @@ struct EtcdUsers {
         /// A number that no other password or token has had; 0 for a user without either.
         var secret = 0
         var roles: [String] = []
+
+        var takesCertificate: Bool { secret == 0 || !password.isEmpty }
     }
 
     struct Permission {
@@ -34,6 +36,8 @@ struct EtcdUsers {
 
     var users: [String: User] = [:]
     var roles: [String: [Permission]] = [:]
+    /// The names whose certificates, which are all old, a deletion has shut out.
+    var revokedCertificates: Set<String> = []
 
     /// Concord's role `admin` exists while access control is on.
     var isEnabled: Bool { roles["admin"] != nil }
@@ -43,7 +47,8 @@ struct EtcdUsers {
     func name(of caller: Caller) -> String? {
         switch caller {
         case .anonymous, .local: nil
-        case .certificate(let name): users[name].flatMap { $0.secret == 0 || !$0.password.isEmpty ? name : nil }
+        case .certificate(let name):
+            users[name]?.takesCertificate == true && !revokedCertificates.contains(name) ? name : nil
         case .token(_, let name, let secret): users[name]?.secret == secret ? name : nil
         }
     }
@@ -111,6 +116,7 @@ struct EtcdUsers {
 
     mutating func deleteUser(_ name: String) throws {
         try requireDispensable(name)
+        if isEnabled, try user(name).takesCertificate { revokedCertificates.insert(name) }
         users[name] = nil
     }
 

@@ -37,6 +37,9 @@ package struct DirectoryCheck: Sendable {
 
     package var isDamaged: Bool { findings.contains { $0.severity == .damage } }
 
+    /// When a key was last changed, since 1970; `nil` if the history is empty.
+    package var lastChangeWallMilliseconds: UInt64? { content?.state.lastChangeWallMilliseconds }
+
     /// The last index known to be committed. This is the snapshot's index, since only committed entries are applied.
     package var committedIndex: UInt64 { inspection.snapshots.first?.identity.index.rawValue ?? 0 }
 

@@ -1,4 +1,4 @@
-"""A secured member that restarts alone, before its first snapshot, judges tokens by its whole log."""
+"""A secured member that restarts alone, before its first snapshot, judges tokens and its age by its whole log."""
 import contextlib
 from pathlib import Path
 
@@ -7,10 +7,12 @@ from launcher import LOOPBACK, Member, check, form_secure, run, secret_flags, ty
 
 def restart_alone(host: str) -> None:
     members = form_secure([Member(name, host, flags=secret_flags()) for name in "abc"])
+    members[0].put("/key", "value")
     members[0].concord("token", "create", "gone", "--role", "admin", "--out", "gone.token")
     members[0].concord("token", "revoke", "gone")
     for member in members:
         member.process.kill()
+    check("\nlast change   20" in run("concordd", "verify", "--data", "a"), "verify does not date the data")
     alone = members[0].launch()
 
     def status(token: str) -> int | None:
@@ -20,7 +22,8 @@ def restart_alone(host: str) -> None:
         return None
 
     until(lambda: (status("admin"), status("gone")) == (200, 401), "only the valid token is served", 10)
-    check("[no_leader]" in typed([alone], "doctor").stdout, "the doctor does not name the trouble")
+    said = typed([alone], "doctor").stdout
+    check("[no_leader]" in said and "latest change" in said, f"the doctor omits the trouble or the age: {said}")
 
 
 def on_loopback() -> None:

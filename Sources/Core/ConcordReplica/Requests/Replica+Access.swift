@@ -33,6 +33,9 @@ package struct AccessGate: Sendable {
         return gate
     }
 
+    /// When a key was last changed by those entries, since 1970.
+    package var lastLoggedChange: UInt64? { logEnd?.lastChangeWallMilliseconds }
+
     /// Whether the roles let a caller without a token write anything.
     package var allowsAnonymousWrites: Bool { table?.allowsAnonymousWrites ?? true }
 

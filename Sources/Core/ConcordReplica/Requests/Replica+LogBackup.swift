@@ -13,9 +13,15 @@ struct LogBackup: Sendable {
     var awaitsDisk = false
 }
 
-/// The tokens and roles after the last entry of the local log.
+/// The tokens and roles after the last entry of the local log, and the age of the data there.
 struct LogEndAccess: Sendable {
     @Indirect var table: AccessTable
+    let lastChangeWallMilliseconds: UInt64?
+
+    init(_ state: StateMachine) {
+        table = state.access
+        lastChangeWallMilliseconds = state.lastChangeWallMilliseconds
+    }
 }
 
 extension PendingRead {
@@ -65,7 +71,7 @@ extension Replica {
                     commands += try backup.replay.apply(entry)
                 } catch {
                     for read in backup.reads { reply(read.request, .failed(.recovering)) }
-                    logEndAccess = LogEndAccess(table: backup.replay.state.access)
+                    logEndAccess = LogEndAccess(backup.replay.state)
                     return
                 }
             }
@@ -82,7 +88,7 @@ extension Replica {
 
     private mutating func answer(_ backup: LogBackup) {
         let (state, index) = (backup.replay.state, backup.replay.index)
-        logEndAccess = LogEndAccess(table: state.access)
+        logEndAccess = LogEndAccess(state)
         for read in backup.reads {
             guard let cluster = record.clusterID, index > .zero, let base = raft?.base(at: index) else {
                 reply(read.request, .failed(.recovering))

@@ -24,7 +24,7 @@ package struct Diagnosis {
         self.namesTokens = namesTokens
         // These come first, because only here may they name a token.
         let shortages = gateway.map { MemberFault.shortages(of: $0, namesTokens: namesTokens) } ?? []
-        checkConsensus()
+        checkConsensus(changedAt: replica.accessGate.lastLoggedChange ?? state.lastChangeWallMilliseconds)
         for member in members { check(member) }
         checkReports(ownFaults: shortages + replica.ownFaults)
         checkLinks()
@@ -59,7 +59,7 @@ package struct Diagnosis {
 
     // MARK: The cluster
 
-    private mutating func checkConsensus() {
+    private mutating func checkConsensus(changedAt: UInt64?) {
         guard status.clusterNumber != nil else {
             return add(
                 "not_formed", .error, "\(status.name) has not formed or joined a cluster yet.",
@@ -68,11 +68,11 @@ package struct Diagnosis {
             )
         }
         if let reason = status.leaderlessReason {
-            let age = state.lastChangeWallMilliseconds.map { wallMilliseconds - min($0, wallMilliseconds) }
+            let age = changedAt.map { wallMilliseconds - min($0, wallMilliseconds) }
             add(
                 "no_leader", .error,
                 "\(status.name) knows no leader, so nothing can be written: \(reason)."
-                    + (age.map { " The latest change of a key that it has applied was \(Diagnosis.span($0)) ago." }
+                    + (age.map { " The latest change of a key that it knows of was \(Diagnosis.span($0)) ago." }
                         ?? ""),
                 advice: "Start the members that are down, and check that they reach each other's peer ports.")
         }

@@ -99,6 +99,12 @@ package enum LogLine {
             || (0x2066...0x2069).contains(scalar.value) || scalar.value == 0xFEFF
     }
 
+    package static func time(_ wallMilliseconds: UInt64) -> String {
+        var text: [UInt8] = []
+        appendTime(wallMilliseconds, to: &text)
+        return String(decoding: text, as: UTF8.self)
+    }
+
     /// Appends an RFC 3339 time such as `2026-01-31T23:59:59.999Z`, in the proleptic Gregorian calendar.
     private static func appendTime(_ wallMilliseconds: UInt64, to line: inout [UInt8]) {
         let (days, inDay) = (Int(wallMilliseconds / 86_400_000), Int(wallMilliseconds % 86_400_000))

@@ -71,6 +71,7 @@ enum VerifyCommand {
         }
         if let state = document.committed { rows.append(("at snapshot", line(state))) }
         if let state = document.end { rows.append(("at log's end", line(state))) }
+        if let time = document.end?.changedAt { rows.append(("last change", LogLine.time(time))) }
         var lines = rows.map { $0.0 + String(repeating: " ", count: 14 - $0.0.count) + $0.1 }
         for finding in document.findings {
             let word = finding.severity == "damage" ? "DAMAGED" : "remark "

@@ -51,10 +51,13 @@ struct VerifyDocument: Encodable {
         var epoch: UInt64
         var nodes: UInt64
         var stateHash: String
+        /// When a key was last changed, since 1970. Only the end of the log has it.
+        var changedAt: UInt64?
 
         private enum CodingKeys: String, CodingKey {
             case index, revision, epoch, nodes
             case stateHash = "state_hash"
+            case changedAt = "last_change_ms"
         }
     }
 
@@ -98,6 +101,7 @@ struct VerifyDocument: Encodable {
         }
         committed = check.snapshot.map(State.init)
         end = check.end.map(State.init)
+        end?.changedAt = check.lastChangeWallMilliseconds
         findings = check.findings.map {
             Finding(
                 severity: $0.severity == .damage ? "damage" : "remark", file: $0.file, offset: $0.offset, what: $0.what)

@@ -68,6 +68,14 @@ import Testing
         #expect(seen == ["1>2", "compacted 1001", "compacted 1001", "1001>1002", "compacted 1003"])
     }
 
+    @Test func `a topic that is younger than the backup repeats no offset either`() throws {
+        var machine = StateMachine.withLeases
+        machine.resetForNewCluster(revision: Revision(1000), epoch: Epoch(9), members: [])
+        machine = try machine.checkedCopy()
+        machine.publish()
+        #expect([machine.read(.offset(1)), machine.read(.oldest)] == ["compacted 1002", "1002>1003"])
+    }
+
     @Test func `topics and tombstones are limited, and a forgotten name still reuses no offset`() {
         var machine = StateMachine.withLeases
         let keys = (0...StateLimits.topicsMax).map { Key(text: "/\($0)") }

@@ -21,7 +21,8 @@ extension StateMachine {
         self.revision = revision
         locks.lastFreed = revision.rawValue
         tree.leases.endRenewals()
-        topics.resetForNewCluster(revision: revision.rawValue)
+        // The image of an older level has no place for topics.
+        if featureLevel >= 3 { topics.resetForNewCluster(revision: revision.rawValue) }
         tree.dropHistory(floor: revision.rawValue + 1)
         if tree.etcd != EtcdSpace() || tree.etcdKeysCount > 0 {
             tree.etcd.compacted = Int64(revision.rawValue)

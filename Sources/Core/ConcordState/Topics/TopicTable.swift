@@ -101,8 +101,8 @@ struct TopicTable: Sendable {
     }
 
     /// Moves all future offsets above `revision`, because the old cluster may have used lower ones after the backup.
+    /// That includes topics of which the backup knows nothing.
     mutating func resetForNewCluster(revision: UInt64) {
-        guard records.count > 0 else { return }
         let old = records
         var cursor = old.start
         while var topic = old.record(at: cursor) {

@@ -236,7 +236,7 @@ extension StateScenario {
         try expect(
             after[.lease].map { [$0["id"], $0["ttl"], $0["flags"] & 33] },
             before[.lease].map { [$0["id"], $0["ttl"] == 1 << 42 ? 60_000 : $0["ttl"], 0] }, "the leases")
-        let names = before[.topic].isEmpty ? [] : [Key.root] + before[.topic].map(\.key)
+        let names = state.featureLevel < 3 ? [] : [Key.root] + before[.topic].map(\.key)
         try expect(after[.topic].map(\.key), names, "the topics")
         for topic in after[.topic] {
             try require(topic["next"] == revision + 1 || topic["waiting"] == revision + 2, "an offset is reused")

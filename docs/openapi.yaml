@@ -3879,6 +3879,7 @@ components:
         key_base64: {type: string, contentEncoding: base64}
         value: {type: string}
         value_base64: {type: string, contentEncoding: base64}
+        value_hidden: {type: boolean, description: "Takes the place of a value that a ZooKeeper ACL keeps from the caller."}
         flags: {type: string, description: "Consul's flags, in decimal."}
         ttl_ms: {type: integer}
         container: {type: boolean}
@@ -4860,7 +4861,7 @@ components:
         roles: {type: array, minItems: 1, maxItems: 16, items: {$ref: "#/components/schemas/AccessName"}}
         ttl: {type: string, pattern: "^(([0-9]+(ms|s|m|h|d))+|never)$", description: The lifetime from now on; at most 87600h.}
         requests_per_second: {type: integer, minimum: 0, maximum: 10000000, description: On each member; 0 for no limit.}
-        trust_earlier: {type: boolean, description: Also accept certificates from before a token for their name was revoked.}
+        trust_earlier: {type: boolean, description: Also accept certificates from before a token for their name ended.}
         certificate: {type: string, minLength: 1, maxLength: 256, description: A common name to accept instead of a secret.}
         secret: {$ref: "#/components/schemas/TokenSecret"}
     TokenUpdate:
@@ -4871,7 +4872,7 @@ components:
         roles: {type: array, minItems: 1, maxItems: 16, items: {$ref: "#/components/schemas/AccessName"}}
         ttl: {type: string, pattern: "^(([0-9]+(ms|s|m|h|d))+|never)$", description: The lifetime from now on; at most 87600h.}
         requests_per_second: {type: integer, minimum: 0, maximum: 10000000, description: On each member; 0 for no limit.}
-        trust_earlier: {type: boolean, description: Also accept certificates from before a token for their name was revoked.}
+        trust_earlier: {type: boolean, description: Also accept certificates from before a token for their name ended.}
     RotationRequest:
       type: object
       additionalProperties: false
@@ -4893,7 +4894,7 @@ components:
         id: {$ref: "#/components/schemas/AccessName"}
         token: {type: string, description: The new bearer token. It cannot be read again.}
         revision: {type: integer}
-        issued_after_ms: {type: integer, description: "When a token for the same certificate name was last revoked, since 1970. Only later certificates work."}
+        issued_after_ms: {type: integer, description: "When a token for the same certificate name was last revoked or expired, since 1970. Only later certificates work."}
     Token:
       type: object
       required: [id, roles]

@@ -22,6 +22,9 @@ extension ZooKeeperFrontEnd {
     func identify(_ connection: ZooKeeperConnection, _ state: StateMachine) {
         connection.owner = owner(of: connection.channel)
         gateway.attribute(connection.channel, to: connection.channel.certificate)
+        if let token = gateway.identify(connection.channel.certificate, in: state)?.token {
+            _ = connection.add(ACLIdentity(token: token.id))
+        }
         guard let subject = connection.channel.subject, subject.count <= ZooKeeperLimits.credentialsBytesMax,
             !state.access.isRevoked(connection.channel.certificate)
         else { return }

@@ -48,6 +48,8 @@ extension Tool {
             let node = try await client.get(path, at: export.revision).node
             try write(node, names, isDirectory: await needsDirectory(node, export), export, transfer)
         } catch {
+            // The listing has shown the right, so this is an ACL, or a role that has just changed.
+            guard error.code != .forbidden else { return transfer.skip(path, error.detail) }
             transfer.fail(error)
         }
     }

@@ -86,6 +86,21 @@ import Testing
         #expect(client["/new"]?.stat.createRevision == 1 << 40 + 1 && client["/old"] != nil)
     }
 
+    @Test mutating func `a deleted node's last ACL outlasts a new node at its path, also in an image`() throws {
+        client.run(.create("/a", "secret"))
+        let written = client.machine.revision
+        client.run(.setACL("/a", .aliceOnly))
+        client.run(.delete("/a"))
+        client.run(.create("/a", "open"))
+        for _ in 0..<2 {
+            let shown = [written, client.machine.revision].map {
+                client.machine.showsValue(of: Key(text: "/a"), writtenAt: $0, to: nil)
+            }
+            #expect(shown == [false, true])
+            try client.reload()
+        }
+    }
+
     private mutating func signIn(with rights: [Right]) {
         let (name, digest) = (Array("app".utf8), ZNodeClient.digest)
         client.principal = .local

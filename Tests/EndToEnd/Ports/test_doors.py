@@ -250,5 +250,78 @@ def an_acl_admits_its_token_and_hides_only_values() -> None:
     equal(cluster.member.value(one.key), b"changed", "the value")
 
 
+def closed_under_open_parent(cluster: Cluster) -> tuple[Attempt, Attempt]:
+    """Returns the caller, who may delete the node, and the administrator."""
+    one = cluster.prepare(READS[0], "none")
+    admin = Attempt(cluster.member, cluster.dns_port, cluster.member.token, one.parent)
+    admin.zookeeper("setACL", one.key, CLOSED, -1)
+    return one, admin
+
+
+def a_transaction_cannot_forge_a_closed_node() -> None:
+    cluster = Cluster()
+    one, _ = closed_under_open_parent(cluster)
+    before = cluster.contents(one, "acl")
+    for step in ({"op": "create", "path": one.key, "value": "forged"}, {"op": "increment", "path": one.key},
+                 {"op": "put", "path": f"{one.key}/child", "value": "", "parents": True}):
+        answer = one.transact(then=[{"op": "delete", "path": one.key}, step])
+        equal(cluster.contents(one, "acl"), before, f"the node after {answer}")
+
+
+def a_new_node_does_not_uncover_the_old_one() -> None:
+    cluster = Cluster()
+    one, _ = closed_under_open_parent(cluster)
+    one.http("DELETE", f"/v1/kv{one.key}")
+    one.http("PUT", f"/v1/kv{one.key}", "mine")
+    for way in READS:
+        if way.name in ("past", "old list", "history", "events"):
+            check(SECRET not in str(way.go(one)), f"{way.name} shows the old value")
+    check("mine" in one.http("GET", f"/v1/kv{one.key}?history"), "the new value is hidden")
+
+
+def a_replay_does_not_show_a_closed_counter() -> None:
+    one, admin = closed_under_open_parent(Cluster())
+    admin.http("PUT", f"/v1/kv{one.key}", "424242")
+    for number, request in enumerate([("PATCH", f"/v1/kv{one.key}", {"increment": 1}),
+                                      ("POST", "/v1/txn", {"then": [{"op": "increment", "path": one.key}]})]):
+        answers = [caller.http(*request, {"Idempotency-Key": f"k{number}"}) for caller in (admin, one, admin)]
+        equal(["42424" in answer for answer in answers], [True, False, True], f"who is shown the counter in {answers}")
+
+
+def ending_a_lease_deletes_no_protected_node() -> None:
+    cluster = Cluster()
+    member, one = cluster.member, cluster.prepare(READS[0], "acl")
+    member.concord("role", "set", "anonymous", "--allow", "leases:write")
+    member.concord("role", "set", "app", "--allow", "kv:write:/,leases:write")
+    with contextlib.closing(member.connect(trusting())) as connection:
+        lease = ask(connection, "POST", "/v1/leases", {"ttl": "10m"}).body["lease"]
+    member.call("PUT", f"/v1/kv{one.key}?lease={lease}", SECRET)
+    check("forbidden" in one.http("DELETE", f"/v1/leases/{lease}"), "the lease was ended")
+    equal(member.value(one.key), SECRET.encode(), "the value")
+
+
+def undo_leaves_a_hidden_value_and_restores_the_rest() -> None:
+    cluster = Cluster()
+    one, admin = closed_under_open_parent(cluster)
+    member, other = cluster.member, f"{one.parent}/other"
+    good = member.put(other, "good")["revision"]
+    member.put(other, "bad")
+    member.put(one.key, "newer")
+    admin.zookeeper("setACL", one.key, OPEN, -1)
+    said = one.command("undo", one.parent, "--to", good, "--yes")
+    check(f"leave  {one.key}: a ZooKeeper ACL keeps" in said, said)
+    equal([member.value(other), member.value(one.key)], [b"good", b"newer"], "the values")
+
+
+def commands_say_that_a_value_is_hidden() -> None:
+    one, _ = closed_under_open_parent(Cluster())
+    for words in ("history", one.key), ("txn", json.dumps({"then": [{"op": "get", "path": one.key}]})):
+        check("hidden by an ACL" in one.command(*words), one.command(*words))
+    check(one.key in one.command("export", one.parent, "files"), "the export does not name the node")
+
+
 CASES = [every_front_end_is_a_door, nothing_protected_is_read, nothing_protected_is_written,
-         an_acl_admits_its_token_and_hides_only_values]
+         an_acl_admits_its_token_and_hides_only_values, a_transaction_cannot_forge_a_closed_node,
+         a_new_node_does_not_uncover_the_old_one, a_replay_does_not_show_a_closed_counter,
+         ending_a_lease_deletes_no_protected_node, undo_leaves_a_hidden_value_and_restores_the_rest,
+         commands_say_that_a_value_is_hidden]

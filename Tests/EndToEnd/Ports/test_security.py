@@ -10,7 +10,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from clients import PORTS, Client, Port, Result
+from clients import PORTS, Client, Port, Result, ZooKeeper
 from launcher import Member, check, concord, run, trusting, until
 from support import CLAIMS, claim, create, new_member, other_than, repeating
 
@@ -103,14 +103,41 @@ def a_stolen_certificate_stays_out_when_its_name_is_bound_again(port: Port) -> N
     check(is_let_in("stolen/client"), "the earlier certificate is not trusted")
 
 
+def issue_with_openssl(name: str) -> ssl.SSLContext:
+    run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+        "-keyout", "own.key", "-out", "own.crt", "-subj", f"/CN={name}", "-CA", "pki/ca.crt", "-CAkey", "pki/ca.key",
+        "-addext", "basicConstraints=CA:FALSE", "-addext", "extendedKeyUsage=clientAuth")
+    return trusting(identity="own")
+
+
+@claim
+def an_expiry_shuts_out_the_earlier_certificates_but_not_one_of_the_same_second(port: Port) -> None:
+    member = new_member().with_certificate().start().at_highest_level()
+    earlier = issue_with_openssl("app")
+    require_tokens(member, "--certificate", "app", "--ttl", "1s")
+    until(lambda: member.ask("GET", "/v1/auth/tokens/app").status == 404, "the token expires")
+    later = issue_with_openssl("app")
+    member.concord("token", "create", "app", "--role", "app", "--certificate", "app")
+    for context, result in (earlier, Result.DENIED), (later, Result.OK):
+        client = port(member, context=context).open()
+        client.expect(client.read("/app"), result)
+
+
+@claim
+def a_certificate_has_its_tokens_identity_in_an_acl(port: Port) -> None:
+    member = new_member().with_certificate().start()
+    require_tokens(member, "--certificate", "app")
+    admin = ZooKeeper(member, member.token, trusting()).open()
+    admin.expect(admin.request("setACL", "/app", [(1, "digest", "app:token")], -1))
+    client = port(member, context=issue_with_openssl("app")).open()
+    client.expect(client.read("/app"))
+
+
 @claim
 def a_certificate_cannot_take_the_name_of_a_port(port: Port) -> None:
     member = new_member().with_certificate().start()
     require_tokens(member, "--certificate", "port:dns")
-    run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
-        "-keyout", "port.key", "-out", "port.crt", "-subj", "/CN=port:dns", "-CA", "pki/ca.crt", "-CAkey", "pki/ca.key",
-        "-addext", "basicConstraints=CA:FALSE", "-addext", "extendedKeyUsage=clientAuth")
-    client = port(member, context=trusting(identity="port")).open()
+    client = port(member, context=issue_with_openssl("port:dns")).open()
     client.expect(client.read("/app"), Result.DENIED)
 
 

@@ -52,6 +52,8 @@ package struct KeyVersion: Equatable, Sendable {
     package var isLeased = false
     /// Whether `contents` lacks an ACL that may not be open.
     package var isACLUnknown = false
+    /// Whether `contents` lacks the value, because an ACL keeps it from the reader.
+    package var isValueHidden = false
     /// No sequential child has had a higher number in any protocol: neither of this node, nor of a later one at its path
     /// that has been deleted too.
     package var nextSequence: UInt64 = 0

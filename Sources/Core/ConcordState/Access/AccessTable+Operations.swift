@@ -71,7 +71,7 @@ extension AccessTable {
             revokeToken(id, at: revokedAt)
         case .expire:
             let before = digest
-            expire(clock: clock)
+            expire(clock: clock, revokedAt: revokedAt)
             return digest != before
         case .observeTime(let time, let isFinal):
             return observe(time: time, isFinal: isFinal, leaderTime: wallMilliseconds, clock: clock)
@@ -104,13 +104,13 @@ extension AccessTable {
         if let name = token(named: id)?.certificateName { revokedCertificates.remove(name) }
     }
 
-    private mutating func expire(clock: UInt64) {
+    private mutating func expire(clock: UInt64, revokedAt: UInt64?) {
         for _ in 0..<AccessLimits.tokensPerExpiryMax {
             guard let next = expiries.record(at: expiries.start), next.clock <= clock,
                 var token = tokens.record(next.name)?.token
             else { return }
             (token.previousDigest, token.previousExpiresAt) = ([], nil)
-            if clock < token.expiresAt ?? .max { set(token) } else { removeToken(token.id) }
+            if clock < token.expiresAt ?? .max { set(token) } else { revokeToken(token.id, at: revokedAt) }
         }
     }
 

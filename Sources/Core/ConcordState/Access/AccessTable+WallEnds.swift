@@ -60,7 +60,7 @@ extension AccessTable {
                 (new.previousDigest, new.previousExpiresAt) = ([], nil)
             }
             let isGone = isFinal && new.wallEnd?.isOverdue == true
-            if isGone { removeToken(old.id) } else { set(new) }
+            if isGone { revokeToken(old.id, at: leaderTime) } else { set(new) }
             if isGone || new.refusedAt != old.refusedAt || new.previousRefusedAt != old.previousRefusedAt {
                 isNoticeable = true
             }

@@ -1,7 +1,7 @@
 import ConcordBytes
 import ConcordModel
 
-/// When the token for each certificate name was last revoked. A token is bound to a name and not to a key, so without
+/// When the token for each certificate name was last revoked or has expired. A token is bound to a name and not to a key, so without
 /// this a stolen certificate would work again once its owner has a new one and a new token.
 struct RevokedCertificates: Sendable {
     private(set) var records = OrderedIndex<RevocationRecord>()

@@ -44,12 +44,12 @@ extension StateMachine {
     }
 
     /// Takes from an answer of this state the values that the caller may not read.
-    /// - Returns: the denial, if the answer is of no use without them. An undo would write them back as missing.
+    /// - Returns: the denial, if the answer is one node whose value is hidden.
     package func hideValues(in answer: inout QueryResult, to query: Query, from caller: Identity?) -> AccessDenial? {
-        var closed: Key?
         switch (answer, query) {
         case (.node(let node), _):
-            if !showsValue(of: node.key, writtenAt: node.modifyRevision, to: caller) { closed = node.key }
+            guard !showsValue(of: node.key, writtenAt: node.modifyRevision, to: caller) else { break }
+            return caller?.denial(lacking: Right(.kv, .admin, node.key)) ?? .unauthenticated
         case (.page(var page), .list(let listing)) where listing.detail == .values:
             hideValues(of: &page.nodes, from: caller)
             answer = .page(page)
@@ -58,15 +58,25 @@ extension StateMachine {
                 page.events[index].hideValue()
             }
             answer = .history(page)
-        case (.undo(.keys(let page)), .undo(.keys(let listing))) where listing.withValues:
-            closed = page.keys.first { !showsValue(of: $0.key, writtenAt: Revision($0.revision), to: caller) }?.key
+        case (.undo(.keys(var page)), .undo(.keys(let listing))) where listing.withValues:
+            for (index, found) in page.keys.enumerated()
+            where !showsValue(of: found.key, writtenAt: Revision(found.revision), to: caller) {
+                page.keys[index].contents.value = nil
+                page.keys[index].isValueHidden = true
+            }
+            answer = .undo(.keys(page))
         default: break
         }
-        return closed.map { caller?.denial(lacking: Right(.kv, .admin, $0)) ?? .unauthenticated }
+        return nil
     }
 
     /// The same for the reads of a transaction, and for the node that a failed condition shows.
     @inline(never) func hideValues(in outcome: inout Outcome, of command: Command) {
+        if outcome.replayed, case .applied(let results) = outcome.verdict,
+            results.contains(where: { hidesCounter(in: $0, of: command, writtenAt: outcome.revision) })
+        {
+            outcome.verdict = .refused(Refusal(.forbidden, number: UInt64(ACL.Permissions.read.rawValue)))
+        }
         switch (outcome.verdict, command.operation) {
         case (.refused(var refusal), _):
             guard var node = refusal.node else { return }
@@ -89,6 +99,20 @@ extension StateMachine {
         }
     }
 
+    /// Another token can replay an increment, whose result is the node's value.
+    private func hidesCounter(in result: OperationResult, of command: Command, writtenAt revision: Revision) -> Bool {
+        var operation = command.operation
+        if case .transaction(let transaction) = operation,
+            case .write(let write, _) = result.step.flatMap(transaction.step)
+        {
+            operation = write
+        }
+        guard case .increment(let increment) = operation else { return false }
+        let acls =
+            tree.readingACLs(of: increment.key, writtenAt: revision.rawValue) ?? [tree.acl(of: increment.key) ?? .open]
+        return !caller(of: command).mayRead(increment.key, under: acls)
+    }
+
     private func caller(of command: Command) -> Identity? {
         accessTable.identify(Principal(bytes: command.principal), clock: clock)
     }
@@ -101,6 +125,14 @@ extension StateMachine {
     @inline(__always) mutating func aclCheck(for command: Command) -> ACLCheck? {
         guard enforcesACLs, featureLevel >= StateLimits.narrowRightsFeatureLevel else { return nil }
         return identify(writer: Principal(bytes: command.principal), clock: clock, asEtcd: false).map(ACLCheck.init)
+    }
+
+    /// Whether the ACLs let a caller delete a node by ending its lease.
+    func aclsAllow(_ caller: Identity, toDelete key: Key) -> Bool {
+        guard enforcesACLs, featureLevel >= StateLimits.narrowRightsFeatureLevel, key.storage.first == Key.separator,
+            let parent = key.parent, let acl = tree.acl(of: parent)
+        else { return true }
+        return caller.passes(acl, .delete, on: parent)
     }
 
     @inline(never) mutating func checkACLs(of command: Command) throws(RefusalError) {
@@ -126,6 +158,30 @@ struct ACLCheck {
             let count = min(delete.batch == 0 ? .max : UInt64(delete.batch), settings[.nodesChangedMax])
             try check(deleting: count, below: delete.key, in: tree)
         default: return
+        }
+    }
+
+    /// A node that a transaction deletes and creates again keeps its ACL, so that counts as if it had stayed.
+    /// - Parameter original: the tree before the transaction.
+    func check(step operation: Operation, in tree: Tree, original: Tree, _ settings: ReplicatedSettings)
+        throws(RefusalError)
+    {
+        try check(operation, in: tree, settings)
+        let key: Key
+        switch operation {
+        case .put(let put): key = put.key
+        case .increment(let increment): key = increment.key
+        case .createSequential(let create):
+            key = create.parent
+            try require(.create, on: key, in: original)
+        default: return
+        }
+        for created in sequence(first: key, next: \.parent).prefix(while: { tree.acl(of: $0) == nil }) {
+            if original.acl(of: created) != nil {
+                try require(.write, on: created, in: original)
+            } else if let parent = created.parent {
+                try require(.create, on: parent, in: original)
+            }
         }
     }
 

@@ -227,7 +227,9 @@ extension StateMachine {
         let caller = caller.prepared(forChecks: Int(record.ownedCount))
         func allows(_ needed: Right) -> Bool { caller.allows(needed) }
         let isAllowed =
-            tree.leases.paths(of: lease, .node).allSatisfy { allows(Right(level, node: $0.path)) }
+            tree.leases.paths(of: lease, .node).allSatisfy {
+                allows(Right(level, node: $0.path)) && (level == .read || aclsAllow(caller, toDelete: $0.path))
+            }
             && tree.leases.paths(of: lease, .claim).allSatisfy { allows(Right(.locks, level, $0.path)) }
         return isAllowed ? nil : right
     }

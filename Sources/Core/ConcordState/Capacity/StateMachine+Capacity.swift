@@ -52,6 +52,7 @@ extension StateMachine {
         var state = self
         if tree.etcdKeysCount > 0 || tree.hasEtcdTombstones { state.tree.etcd.evicted = revision.rawValue + 1 }
         state.tree.tombstones = OrderedIndex()
+        state.tree.closedDeletions = OrderedIndex()
         state.tree.history = EventHistory()
         state.tree.history.restore(floor: revision.rawValue + 1)
         return state

@@ -59,6 +59,7 @@ extension Tree {
         else { throw .inconsistent("an invalid event") }
         if let before = event.before, before.hasAttributes { noteACL(of: before) }
         let number = history.next
+        if hasACLs, event.isDeletion { noteDeletion(of: key, number: number, isRetained: true) }
         let node = nodes.find(key.bytes, key.keyCount)
         let gone = node == nil ? tombstones.record(key.bytes, key.keyCount) : nil
         let previous = node.map { nodes.read($0) { $0.lastEvent } } ?? gone?.lastEvent ?? 0

@@ -25,7 +25,7 @@ extension StateMachine {
             for case (let index, .write(let operation, let tokens)) in steps.enumerated() {
                 (current, hasWritten) = (index, true)
                 try checkTokens(tokens, ofStep: operation, of: command, &budget)
-                try aclCheck?.check(operation, in: tree, settings)
+                try aclCheck?.check(step: operation, in: tree, original: original, settings)
                 results[1 + index] = try write(operation, wallMilliseconds: command.wallMilliseconds, &budget)
                 guard tree.history.next - original.history.next <= settings[.nodesChangedMax] else {
                     throw RefusalError(.limitExceeded, number: settings[.nodesChangedMax], setting: .nodesChangedMax)

@@ -285,6 +285,7 @@ extension Tree {
         if event.isDeletion, let gone = tombstones.record(body.bytes, body.keyCount), gone.lastEvent == number {
             tombstones.remove(body.bytes, body.keyCount)
         }
+        if hasACLs, event.isDeletion { noteDeletion(of: body, number: number, isRetained: false) }
         // Remove an orphaned directory with its last event, which is a deletion or an uncounted node's creation.
         if event.changesChildren, event.isDeletion || !event.isCounted,
             let parentCount = Tree.parentCount(of: body.bytes, body.keyCount),
@@ -329,7 +330,10 @@ extension Tree {
             value: event.after?.value, version: event.version, createRevision: Revision(event.createRevision),
             previousRevision: event.isCreation ? nil : Revision(event.previousRevision), lease: event.body.lease,
             cause: event.cause, wallMilliseconds: event.wallMilliseconds)
-        if hasACLs, let body = event.after { shown.acls = readingACLs(of: shown.key, own: body.acl) }
+        if hasACLs, let body = event.after {
+            shown.acls = readingACLs(
+                of: shown.key, own: body.acl, createRevision: event.createRevision, after: event.previousOfKey)
+        }
         return shown
     }
 }

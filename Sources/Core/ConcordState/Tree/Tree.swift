@@ -20,6 +20,8 @@ struct Tree: Sendable {
     var hasQuotas = false
     /// Whether any version of a node may have an ACL that is not open. It only spares work, so it may differ between members.
     var hasACLs = false
+    /// The deletions in the history of nodes that not anyone could read: the key, a zero byte, and the event's number.
+    @Indirect var closedDeletions = OrderedIndex<OwnedRecord>()
     var etcdKeysCount: UInt64 = 0
     /// The nodes of Consul's lock delays.
     var lockDelays = LockDelayTally()
@@ -199,7 +201,10 @@ extension Tree {
         if hasQuotas { quotas.count(old.body, becoming: nil, nil) }
         if old.body.isEtcd { etcdKeysCount -= 1 } else if !old.isCounted, !old.body.isConsul { uncountedNodes -= 1 }
         tombstones.insert(TombstoneRecord(body: old.body, lastEvent: number))
-        if old.body.hasAttributes { deadlines.remove(key) }
+        if old.body.hasAttributes {
+            deadlines.remove(key)
+            noteDeletion(of: old.body, number: number, isRetained: true)
+        }
         if old.body.mayBeInstance { services.replace(old.body, with: nil) }
         if old.body.isConsul { countHidden(old.body, by: -1) }
         if old.body.mayBeInstance || old.body.isConsul { charges.release(hiddenNode: key) }

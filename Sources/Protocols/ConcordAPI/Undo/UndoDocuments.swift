@@ -40,6 +40,7 @@ package struct KeyVersionDocument: Codable, Equatable, Sendable {
     private var container: Bool?
     private var acl: [Entry]?
     private var isACLHidden: Bool?
+    private var isValueHidden: Bool?
     private var leased: Bool?
     private var createRevision: UInt64
     private var revision: UInt64
@@ -53,6 +54,7 @@ package struct KeyVersionDocument: Codable, Equatable, Sendable {
         case valueBase64 = "value_base64"
         case ttlMilliseconds = "ttl_ms"
         case isACLHidden = "acl_hidden"
+        case isValueHidden = "value_hidden"
         case createRevision = "create_revision"
         case nextSequence = "next_sequence"
     }
@@ -67,6 +69,7 @@ package struct KeyVersionDocument: Codable, Equatable, Sendable {
         let contents = version.contents
         (key, keyBase64) = forms(KeyPrefix.name(of: version.key))
         (value, valueBase64) = forms(contents.value)
+        isValueHidden = version.isValueHidden ? true : nil
         flags = contents.flags == 0 ? nil : "\(contents.flags)"
         ttlMilliseconds = contents.lifetime?.milliseconds
         container = contents.lifetime?.kind == .container ? true : nil
@@ -107,6 +110,7 @@ package struct KeyVersionDocument: Codable, Equatable, Sendable {
         contents.acl = entries?.count == acl?.count ? entries.flatMap { ACL($0) } : nil
         var version = KeyVersion(key, contents, createRevision: createRevision, revision: revision)
         version.isACLUnknown = isACLHidden == true || acl != nil && contents.acl == nil
+        version.isValueHidden = isValueHidden == true
         version.isLeased = leased == true
         version.bytes = bytes
         version.nextSequence = min(nextSequence ?? 0, UndoLimits.sequenceMax)

@@ -16,10 +16,11 @@ package struct Certificate: Equatable, Sendable {
     let stamp: UInt64
 
     /// In milliseconds since 1970. Concord's authority backdates its certificates, and keeps the true time in the serial
-    /// number. For any other, the start of the validity is the best that is known.
+    /// number. For any other, the start of the validity is the best that is known. It counts as the end of its
+    /// second, so that a script can issue a certificate right after a revocation.
     package var issuedAt: UInt64 {
         Int64(stamp / 1000) == notBefore + CertificateAuthority.backdateSeconds
-            ? stamp : UInt64(clamping: notBefore) * 1000
+            ? stamp : UInt64(clamping: notBefore) * 1000 + 999
     }
 
     /// The current time in Unix seconds.

@@ -167,6 +167,9 @@ extension HistoryChecker {
         func shown(_ whole: JSON, _ actual: JSON?, writtenAt written: Int) -> JSON {
             guard whole.hasValue, let path = whole["path"]?.string else { return whole }
             let later = models.filter { $0.revision >= written }
+            if later.first?.hasSeveralVersions(at: path, writtenAt: written) == true {
+                return actual?["value_hidden"] == nil ? whole : whole.withHiddenValue
+            }
             let isHidden =
                 actual?["value_hidden"] == nil
                 ? !later.contains { $0.passesOwnACL(at: path, writtenAt: written, as: $0.caller(of: request)) }

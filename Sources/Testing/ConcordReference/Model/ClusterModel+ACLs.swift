@@ -39,18 +39,43 @@ extension ClusterModel {
 
     private func versionsWithACLs(of path: String, writtenAt written: Int) -> [ModelNode] {
         guard path != "/" else { return [] }
-        // The archive takes a revision only after its command.
-        let revisions = archive.revisions.prefix(revision + 1 - commits.count) + commits
-        let last =
-            nodes[path] ?? revisions.reversed().lazy.compactMap { $0.events.last { $0.path == path } }.first?.before
-        return [revisions[written].nodes[path], last].compactMap(\.self)
+        let deletions = revisions[(written + 1)...].lazy.flatMap(\.events).filter { $0.path == path && $0.after == nil }
+        return [revisions[written].nodes[path], deletions.first?.before ?? nodes[path]].compactMap(\.self)
+    }
+
+    /// The archive takes a revision only after its command.
+    private var revisions: ArraySlice<ModelRevision> {
+        archive.revisions.prefix(revision + 1 - commits.count) + commits
+    }
+
+    /// Whether a ZooKeeper multi has changed the path several times in one revision. The model keeps only the last ACL.
+    func hasSeveralVersions(at path: String, writtenAt written: Int) -> Bool {
+        revisions[written].events.count { $0.path == path } > 1
+    }
+
+    /// A replay shows a counter only to a caller who may read it. Once its value has left the history, a member goes by
+    /// the present ACL.
+    private func guardingCounters(in reply: ModelReply, to request: APIRequest) -> ModelReply {
+        guard reply.isReplayed, reply.status < 300, let written = reply.revision else { return reply }
+        let steps = reply.document["results"]?.elements.filter { $0["op"] == .string("increment") } ?? []
+        let paths = request.method == "PATCH" ? [request.path] : steps.compactMap { $0["path"]?.string }
+        var (reply, refusal) = (reply, ModelReply.problem("forbidden"))
+        refusal.revision = written
+        refusal.isReplayed = true
+        if paths.contains(where: { written <= floor || revisions[written].nodes[$0] == nil }) {
+            reply.otherStatuses.append(403)
+            return reply
+        }
+        return paths.allSatisfy { showsValue(at: $0, writtenAt: written, to: caller(of: request)) } ? reply : refusal
     }
 
     /// Takes from the nodes and events in a reply the values that the caller may not read.
     func hidingValues(in reply: ModelReply, to request: APIRequest) -> ModelReply {
-        guard access.isEnabled, case .document(let document) = reply.body,
-            request.template.hasPrefix("/v1/kv") || request.template == "/v1/txn"
-        else { return reply }
+        guard access.isEnabled, request.template.hasPrefix("/v1/kv") || request.template == "/v1/txn" else {
+            return reply
+        }
+        var reply = guardingCounters(in: reply, to: request)
+        guard case .document(let document) = reply.body else { return reply }
         let caller = caller(of: request)
         func hiding(_ json: JSON) -> JSON {
             if case .array(let elements) = json { return .array(elements.map(hiding)) }
@@ -63,17 +88,20 @@ extension ClusterModel {
             guard json.hasValue, let path = json["path"]?.string, let written = json["revision"]?.number else {
                 return json
             }
+            if json["type"] != nil, hasSeveralVersions(at: path, writtenAt: written) {
+                let values = json.members.filter { $0.key.hasPrefix("value") }.mapValues(JSON.optional)
+                return json + .object(values) + ["value_hidden": JSON.optional(.bool(true))]
+            }
             return showsValue(at: path, writtenAt: written, to: caller) ? json : json.withHiddenValue
         }
-        var reply = reply
         reply.body = .document(hiding(document))
         return reply
     }
 
-    /// Refuses a read that is of no use without its values.
-    func checkReading(_ found: [(key: String, value: ModelNode)], for request: APIRequest) throws(ModelReply) {
+    /// Refuses the read of one node whose value is hidden.
+    func checkReading(_ node: ModelNode, for request: APIRequest) throws(ModelReply) {
         let caller = caller(of: request)
-        guard found.allSatisfy({ showsValue(at: $0.key, writtenAt: $0.value.revision, to: caller) }) else {
+        guard showsValue(at: request.path, writtenAt: node.revision, to: caller) else {
             throw .problem(caller?.id == nil ? "unauthenticated" : "forbidden")
         }
     }
@@ -85,7 +113,31 @@ extension ClusterModel {
         throw .problem("forbidden")
     }
 
-    func checkACLs(of write: NodeWrite) throws(ModelReply) {
+    func aclsAllow(_ caller: ModelCaller, toDelete path: String) -> Bool {
+        featureLevel < 7 || path.parent.map { passes(nodes[$0], .delete, at: $0, as: caller) } ?? true
+    }
+
+    /// - Parameter original: the tree before the transaction, whose nodes keep their ACLs if they come back.
+    func checkACLs(of write: NodeWrite, original: [String: ModelNode]?) throws(ModelReply) {
+        try checkACLs(of: write)
+        guard let original else { return }
+        var before = self
+        before.nodes = original
+        switch write.kind {
+        case .delete: return
+        case .sequential: try before.require(.create, at: write.path)
+        case .put, .increment: break
+        }
+        for path in sequence(first: write.path, next: \.parent).prefix(while: { nodes[$0] == nil }) {
+            if original[path] == nil {
+                try before.require(.create, at: path.parent)
+            } else {
+                try before.require(.write, at: path)
+            }
+        }
+    }
+
+    private func checkACLs(of write: NodeWrite) throws(ModelReply) {
         switch write.kind {
         case .put: try checkACLs(writing: write.path, mayEnd: write.owner != nil || write.lifetime != nil)
         case .sequential: try checkACLs(creatingBelow: write.path)

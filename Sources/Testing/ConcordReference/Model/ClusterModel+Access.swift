@@ -116,7 +116,7 @@ extension ClusterModel {
         guard access.nextExpiry ?? .max <= clock else { return }
         for (id, token) in access.tokens {
             if token.previous?.expiresAt ?? .max <= clock { access.tokens[id]?.previous = nil }
-            if token.expiresAt ?? .max <= clock { access.tokens[id] = nil }
+            if token.expiresAt ?? .max <= clock { revoke(id) }
         }
         commit()
     }

@@ -134,7 +134,9 @@ extension ClusterModel {
         guard let lease = leases[id], caller.id == nil || lease.owner != caller.id, !allows(caller, "leases", "admin")
         else { return true }
         // Inspecting a lease lists what it holds, and ending it removes that.
-        return paths(ownedBy: id).allSatisfy { allows(caller, "kv", level, $0) }
+        return paths(ownedBy: id).allSatisfy {
+            allows(caller, "kv", level, $0) && (level == "read" || aclsAllow(caller, toDelete: $0))
+        }
             && instanceNames(ownedBy: id).allSatisfy { allows(caller, "services", level, "/" + $0.service) }
             && machines.allSatisfy { $1.lease != id || allows(caller, "services", level, "/@machines/" + $0) }
             && locks.paths(claimedBy: id).allSatisfy { allows(caller, "locks", level, $0) }

@@ -11,7 +11,7 @@ extension ClusterModel {
         let tree = archive.revisions[at].nodes
         guard let node = tree[path] else { throw .problem("not_found", ["path": path]) }
         guard request.flag("children") else {
-            try checkReading([(path, node)], for: request)
+            try checkReading(node, for: request)
             return read(node, request)
         }
 

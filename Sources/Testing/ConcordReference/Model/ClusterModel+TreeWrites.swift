@@ -135,9 +135,11 @@ extension ClusterModel {
         func checkCondition() throws(ModelReply) {
             try check(write.condition, of: path, showing: (original ?? nodes)[path])
         }
-        if case .sequential(let prefix) = write.kind { return try createSequential(write, prefix: prefix) }
+        if case .sequential(let prefix) = write.kind {
+            return try createSequential(write, prefix: prefix, original: original)
+        }
         try check(write.tokens, needing: locks(guarding: path, andBelow: write.isRecursive))
-        try checkACLs(of: write)
+        try checkACLs(of: write, original: original)
         switch write.kind {
         case .put, .sequential:
             try checkSize(of: path, write.value)
@@ -222,12 +224,14 @@ extension ClusterModel {
         return ModelWriteResult(path: path, node: nodes[path])
     }
 
-    private mutating func createSequential(_ write: NodeWrite, prefix: String) throws(ModelReply) -> ModelWriteResult {
+    private mutating func createSequential(_ write: NodeWrite, prefix: String, original: [String: ModelNode]?)
+        throws(ModelReply) -> ModelWriteResult
+    {
         func path(_ number: Int) -> String { write.path.child(prefix + "\(number)".padded(to: 20)) }
         var number = (nodes[write.path]?.sequence ?? 0) + 1
         while nodes[path(number)] != nil { number += 1 }
         try check(write.tokens, needing: locks(guarding: path(number), andBelow: false))
-        try checkACLs(of: write)
+        try checkACLs(of: write, original: original)
         try checkSize(of: path(number), write.value)
         let result = try create(path(number), write)
         nodes[write.path]?.sequence = number

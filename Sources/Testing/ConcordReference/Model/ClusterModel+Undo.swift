@@ -98,7 +98,6 @@ extension ClusterModel {
         guard at == revision || at >= floor else { throw .problem("compacted", ["revision": min(floor, revision)]) }
         let all = archive.revisions[at].nodes.sorted(in: Scope(path: path, name: "subtree"))
         let (page, hasMore) = all.filter { $0.key > request.cursor?.after ?? "/" }.page(limit: request.number("limit"))
-        if request.flag("values") { try checkReading(page, for: request) }
         let keys = page.map { path, node -> JSON in
             let survivor = nodes[path].flatMap { $0.createRevision == node.createRevision ? $0 : nil }
             let next = deletedSequences(of: path, after: at) + [survivor?.nextSequence ?? 0, survivor?.sequence ?? 0]
@@ -112,6 +111,9 @@ extension ClusterModel {
                 "acl_hidden": isHidden ? true : nil, "next_sequence": next.filter { $0 > 0 }.max(),
                 "sequence": survivor?.sequence == 0 ? nil : survivor?.sequence,
             ]
+            if request.flag("values"), !showsValue(at: path, writtenAt: node.revision, to: caller(of: request)) {
+                return members.withHiddenValue
+            }
             return request.flag("values") && node.value != nil ? members + JSON(value: node.value) : members
         }
         var reply = ModelReply(

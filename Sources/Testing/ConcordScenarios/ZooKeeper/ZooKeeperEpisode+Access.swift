@@ -191,7 +191,8 @@ extension ZooKeeperEpisode {
 
     /// Of the ancestors of its paths, a client learns only whether they exist.
     private func lackRights(on link: Link) {
-        expectIdentities([("digest", "app")], on: link)
+        let bound = link.channel.certificate == .anonymous ? [] : [("digest", "door")]
+        expectIdentities(bound + [("digest", "app")], on: link)
         send(.exists, Jute.text("/a") + [0], on: link)
         expect(.exists, .ok, Jute.repeated([0], 68), on: link)
         read(.exists, "/x", on: link, .noNode)

@@ -163,7 +163,7 @@ extension Tool {
         )
         if !isJSON, let time = reply.issuedAfterMilliseconds {
             let date = Tool.time(time)
-            console.print("A token for this name was revoked at \(date), so only certificates issued since then work.")
+            console.print("A token for this name ended at \(date), so only certificates issued since then work.")
         }
         return .success
     }

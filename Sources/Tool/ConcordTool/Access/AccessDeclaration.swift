@@ -25,7 +25,7 @@ enum AccessDeclaration {
     static let certificate = OptionalFlag(
         "certificate", .text.named("NAME"), help: "Accept client certificates with this common name, and no secret.")
     static let trustEarlier = Switch(
-        "trust-earlier", help: "Also accept certificates from before a token for their name was revoked.")
+        "trust-earlier", help: "Also accept certificates from before a token for their name ended.")
     static let overlap = Flag("overlap", duration, default: "24h", help: "How long the old secret remains valid.")
     static let out = OptionalFlag(
         "out", short: "o", .path(), help: "Write the token to this file, readable only by you, instead of printing it.")

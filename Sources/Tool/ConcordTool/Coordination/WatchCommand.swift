@@ -71,7 +71,7 @@ extension Tool {
         if let value = change.value {
             words.append(value.string.map(Tool.sanitized) ?? "(\(value.bytes.count) bytes)")
         }
-        if change.isValueHidden { words.append("(hidden by an ACL)") }
+        if change.isValueHidden { words.append(Tool.hiddenValue) }
         console.print(words.joined(separator: " "))
     }
 }

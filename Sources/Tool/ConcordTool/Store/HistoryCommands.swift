@@ -63,6 +63,7 @@ extension Tool {
             let text = Tool.oneLine(value.bytes)
             words.append(text.count > 80 ? text.prefix(79) + "…" : text)
         }
+        if change.isValueHidden { words.append(Tool.hiddenValue) }
         console.print(words.joined(separator: " "))
     }
 

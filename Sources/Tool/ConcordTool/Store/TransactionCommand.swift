@@ -58,14 +58,19 @@ extension Tool {
             case .put, .create: step.created == true ? "created" : "replaced"
             case .delete: "\(step.deletedCount ?? 0) deleted"
             case .increment: step.value ?? ""
-            case .get: step.node.map { $0.bytes.map(Tool.oneLine) ?? "(no value)" } ?? missing
+            case .get:
+                step.node.map { $0.value == .hidden ? Tool.hiddenValue : $0.bytes.map(Tool.oneLine) ?? "(no value)" }
+                    ?? missing
             case .list: step.nodes.map { "\($0.count) listed\(step.next == nil ? "" : ", more follow")" } ?? missing
             }
         console.print("\(step.op.rawValue) \(Tool.sanitized(step.path)) \(outcome)")
         for node in step.nodes ?? [] {
-            console.print("  " + Tool.sanitized(node.path) + (node.bytes.map { " " + Tool.oneLine($0) } ?? ""))
+            let value = node.value == .hidden ? Tool.hiddenValue : node.bytes.map(Tool.oneLine)
+            console.print("  " + Tool.sanitized(node.path) + (value.map { " " + $0 } ?? ""))
         }
     }
+
+    static let hiddenValue = "(hidden by an ACL)"
 
     /// Formats a value for one line of a terminal.
     static func oneLine(_ value: [UInt8]) -> String {

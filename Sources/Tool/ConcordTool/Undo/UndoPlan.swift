@@ -23,6 +23,7 @@ struct UndoPlan {
             case blocked, skipped
             case aboveSkipped = "above_skipped"
             case aclNeedsAdmin = "acl_needs_admin"
+            case valueHidden = "value_hidden"
             case parentMissing = "parent_missing"
             case tooLarge = "too_large"
 
@@ -112,7 +113,9 @@ struct UndoPlan {
         // A lock of Consul comes and goes on a key that stays.
         let hasSameOwner = now.isLeased == then.isLeased || now.key.bytes.first == Key.consulMark
         let hasLostACL = isAnew && then.isACLUnknown && !now.isACLUnknown && now.contents.acl ?? .open == .open
-        if contents == old, hasSameOwner, !hasLostACL {
+        // A value that cannot be compared is known to be the same only if nobody has written it.
+        let isSame = now.isValueHidden || then.isValueHidden ? now.revision == then.revision : contents == old
+        if isSame, hasSameOwner, !hasLostACL {
             guard next > 0, !now.isLeased else { return nil }
             return Change(step: UndoStep(now.key, .advance, nextSequence: next), now: now, bytes: 0)
         }
@@ -140,6 +143,7 @@ struct UndoPlan {
         guard step.contents != nil else { return nil }
         if then.isACLUnknown, change.now?.createRevision != then.createRevision { return .aclNeedsAdmin }
         if step.setsACL, !options.rights.allow(Right(.kv, .admin, step.key)) { return .aclNeedsAdmin }
+        if then.isValueHidden || change.now?.isValueHidden == true { return .valueHidden }
         return Key.isFlat(step.key.bytes) && UndoWriter.size(of: step) > ToolLimits.undoStepBytes ? .tooLarge : nil
     }
 

@@ -83,6 +83,7 @@ extension UndoPlan.Omission {
         case .blocked: owner.map { "\($0) holds it now" } ?? "an ephemeral node has taken its place or an ancestor's"
         case .skipped: "it is skipped"
         case .aboveSkipped: "a skipped node is below it"
+        case .valueHidden: "a ZooKeeper ACL keeps its value from this token"
         case .aclNeedsAdmin: "it had a ZooKeeper ACL, and restoring that needs kv:admin on the path"
         case .parentMissing: "its parent cannot come back"
         case .tooLarge: "its value is too large for one request"

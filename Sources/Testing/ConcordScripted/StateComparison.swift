@@ -21,7 +21,7 @@ struct StateComparison {
         case "settledClaims", "changedLocks", "changedTopics", "changedLeases": .skip
         case "lastFreed", "panicSettingRevision", "oldest": .skip
         // Its keys hold the numbers of events, which an image does not keep.
-        case "closedDeletions": .skip
+        case "_closedDeletions": .skip
         // The image's hash covers these.
         case "origins", "compiled", "detail": .skip
         case "bodyBytesMax": .bound { $0 as? Int ?? 0 >= $1 as? Int ?? .max }

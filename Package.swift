@@ -343,7 +343,7 @@ let package = Package(
                 "ConcordAgentCore", "ConcordServiceFiles", "ConcordScripted", "ConcordReference",
                 "ConcordEndpoints", "ConcordConsul", "ConcordGateway", "ConcordAPI", "ConcordHTTP", "ConcordReplica",
                 "ConcordBackup", "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes",
-                "ConcordCalendar",
+                "ConcordCalendar", "ConcordDrivers", "ConcordClient", "ConcordTestKit",
             ]),
         checker("ConcordChecker"),
         checker("ConcordHarness", ["ConcordChecker", "ConcordCommandLine"]),

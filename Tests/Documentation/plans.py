@@ -283,8 +283,25 @@ PLANS = DEPLOYMENT | {f"Tests/Documentation/deploy-{name}.md": runbook({}) for n
 OLD_DEPLOY = "34e20c7c:docs/guides/deploy.md"
 UPGRADE = "docs/guides/runbooks/upgrade.md"
 
+STANDBY = RESTORES[f"{RESTORE}@standby"]
+
 # These need the containers of Tests/EndToEnd/Systemd.
 UNDER_SYSTEMD = {
+    # The first site loses its power under six holders, and boots again with the link up.
+    f"{RESTORE}@holders": Plan(STANDBY.rules | {
+        "concord doctor": NO_LEADER | Rule(prints=("error: d knows no leader…[no_leader]", "…")),
+        "restore d": Rule(prints=("concordd restore: waiting 15s…", "…")),
+        "start &&": Rule(prints=("d: ready",), after="holders progress"),
+        "deploy add": Rule(before="""
+            boot a b c && for m in a b c; do await "is_superseded $m"; done && holders progress &&
+                reboot_machines a b c && holders progress"""),
+        "start a b c": Rule(after="holders progress"),
+    }, follows=STANDBY.follows, before="""
+        machine d 10.0.0.4
+        (cd ~/concord-admin && . ./admin.env &&
+            concord-deploy add --observer d=10.0.0.4 && concord-deploy install d && concord-deploy start d &&
+            { holders work >"$MACHINES/holders.log" 2>&1 & } && holders progress) && power_cut a b c""",
+        after="holders progress && holders judge"),
     "Tests/EndToEnd/Systemd/faults.md": runbook({}),
     OLD_DEPLOY: Plan(
         PLANS[DEPLOYED[0]].rules | {"concord-deploy init": Rule(before="PACKAGE=$OLD_PACKAGE provide_package")},

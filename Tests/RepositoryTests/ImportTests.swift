@@ -15,6 +15,7 @@ import Testing
         "ConcordAgent": ["Synchronization"],
         "ConcordClient": ["Dispatch", "Foundation", "FoundationEssentials", "FoundationNetworking", "Synchronization"],
         "ConcordTestKit": ["Foundation", "Synchronization"],
+        "ConcordFleet": ["Synchronization"],
         "ConcordSimulator": ["Foundation", "Synchronization"],
         "ConcordTool": ["Foundation", "Synchronization"],
         "ConcordDeploy": ["Foundation"],

@@ -25,7 +25,9 @@ import Testing
     static let handoverFile = "Sources/Core/ConcordReplica/Jobs/Handover.swift"
 
     /// These files use the client library, on one thread whose tasks the seed orders.
-    static let libraryFolder = "Sources/Testing/ConcordSimulator/Library/"
+    static let libraryPaths = [
+        "Sources/Testing/ConcordSimulator/Library/", "Sources/Testing/ConcordFleet/Takeovers/SiteClients.swift",
+    ]
     static let libraryEffects = ["Mutex<", "async", "await", "Task"]
 
     static let unsafeModules: Set = ["ConcordBytes", "ConcordLinux", "ConcordHTTP2"]
@@ -170,7 +172,7 @@ import Testing
         return file.code.enumerated().flatMap { index, line in
             var found = effects.filter(line.mentions)
             if file.path == handoverFile { found.removeAll { $0 == "Mutex<" } }
-            if file.path.hasPrefix(libraryFolder) { found.removeAll(where: libraryEffects.contains) }
+            if libraryPaths.contains(where: file.path.hasPrefix) { found.removeAll(where: libraryEffects.contains) }
             if line.mentions(".random(in:") && !line.mentions("using:") { found.append(".random(in:") }
             return found.map { Finding(file.path, line: index + 1, "\($0) in a pure module") }
         }

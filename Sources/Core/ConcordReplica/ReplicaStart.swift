@@ -1,4 +1,4 @@
-import ConcordModel
+package import ConcordModel
 package import ConcordRaft
 package import ConcordStorage
 
@@ -32,6 +32,8 @@ package struct ReplicaStart: Sendable {
     /// Whether a new member waits to be added to an existing cluster instead of forming one.
     package var joins: Bool
     package var joinsAsObserver = false
+    /// What the restore has left in this member's directory. The other members learn it from the log.
+    package var ancestors = AncestralAddresses()
     /// The existing cluster this member must belong to. `nil` allows any cluster, including a newly formed one.
     package var clusterID: ClusterID?
     /// The address advertised to peers; `nil` uses the address in the configuration.

@@ -15,6 +15,8 @@ package struct Membership: Equatable, Sendable {
     /// forgotten a vote or an acknowledgement (as in RethinkDB 2.2.3). Any member can therefore safely notify these ids
     /// of their removal.
     package private(set) var former: [UInt128] = []
+    /// The restored member reports them, so that every member dials them, and the next restore finds them.
+    package private(set) var ancestors = AncestralAddresses()
     private(set) var digest: UInt128 = 0
 
     init() {}
@@ -85,6 +87,7 @@ package struct Membership: Equatable, Sendable {
         }
         if let known = members[position].info, known.boot > update.info.boot { throw RefusalError(.memberInfoOutdated) }
         members[position].info = update.info
+        if !update.ancestors.isEmpty { ancestors = update.ancestors }
         digest = recomputedDigest
     }
 
@@ -110,6 +113,7 @@ package struct Membership: Equatable, Sendable {
     /// Sets the initial configuration of a cluster restored from backup. The old members become former members, so
     /// their data directories cannot join the new cluster.
     mutating func resetForNewCluster(_ configuration: [ClusterMember]) {
+        ancestors = AncestralAddresses()
         change = nil
         configure(configuration)
     }
@@ -135,6 +139,9 @@ package struct Membership: Equatable, Sendable {
     private enum Flag {
         /// In a member's role.
         static let hasPriority: UInt8 = 0x80
+        // These two follow the former members.
+        static let hasChange: UInt8 = 1
+        static let hasAncestors: UInt8 = 2
         // These two are in a change.
         static let isCancelled: UInt8 = 1
         static let hasAssignments: UInt8 = 2
@@ -142,6 +149,7 @@ package struct Membership: Equatable, Sendable {
 
     /// The lowest feature level whose builds can decode this.
     var featureLevel: UInt16 {
+        guard ancestors.isEmpty else { return AncestralAddresses.featureLevel }
         let isPlain = members.allSatisfy { $0.role != .observer && $0.priority == MemberAssignments.defaultPriority }
         return isPlain && change?.assignments.isEmpty != false ? 1 : MemberAssignments.featureLevel
     }
@@ -168,7 +176,8 @@ package struct Membership: Equatable, Sendable {
         }
         writer.write(UInt32(former.count))
         for id in former { writer.write(id) }
-        writer.write(change != nil)
+        writer.write((change == nil ? 0 : Flag.hasChange) | (ancestors.isEmpty ? 0 : Flag.hasAncestors))
+        ancestors.encode(into: &writer)
         guard let change else { return }
         writer.write(
             (change.isCancelled ? Flag.isCancelled : 0) | (change.assignments.isEmpty ? 0 : Flag.hasAssignments))
@@ -215,7 +224,9 @@ package struct Membership: Equatable, Sendable {
             former.append(id)
         }
         for member in members where wasMember(member.id) { throw .invalid }
-        if try reader.readBool() {
+        let parts = try reader.readFlags(Flag.hasChange | Flag.hasAncestors)
+        if parts & Flag.hasAncestors != 0 { ancestors = try AncestralAddresses(decoding: &reader) }
+        if parts & Flag.hasChange != 0 {
             let flags = try reader.readFlags(Flag.isCancelled | Flag.hasAssignments)
             let requested = try ChangeMembersOperation(
                 decoding: &reader, hasAssignments: flags & Flag.hasAssignments != 0)

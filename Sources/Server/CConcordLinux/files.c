@@ -278,6 +278,12 @@ int64_t concord_allocated_bytes(int directory, const char *name) {
     return fstatat(directory, name, &status, AT_SYMLINK_NOFOLLOW) < 0 ? -errno : (int64_t)status.st_blocks * 512;
 }
 
+int64_t concord_written_milliseconds(int directory, const char *name) {
+    struct stat status;
+    if (fstatat(directory, name, &status, AT_SYMLINK_NOFOLLOW) < 0) return -errno;
+    return (int64_t)status.st_mtim.tv_sec * 1000 + status.st_mtim.tv_nsec / 1000000;
+}
+
 int concord_copying_file_system(int directory) {
     struct statfs status;
     if (fstatfs(directory, &status) < 0) return -errno;

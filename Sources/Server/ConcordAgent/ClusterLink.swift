@@ -13,10 +13,7 @@ final class ClusterLink: Sendable {
     private let tls: TLSContextSource?
     private let names = HostLookups()
     private let roster: Mutex<MemberRoster<MemberURL>>
-    /// The id in the latest answer. After a restore elsewhere, the home member may come back with the old cluster.
-    private let cluster = Mutex<[UInt8]?>(nil)
-    /// The newest cluster that has answered and has taken over from another. Its ancestors refuse every request.
-    private let successor = Mutex<ClusterLineage?>(nil)
+    private let cluster = Mutex(AnsweringCluster())
     private let spares = Mutex<[MemberConnection]>([])
 
     init(_ members: [MemberURL], tls files: TLSFiles) throws(SystemError) {
@@ -48,9 +45,8 @@ final class ClusterLink: Sendable {
         let head = try? connection?.send(MemberRequest(method: .get, target: Array("/readyz".utf8))) { [self] in
             now < began + AgentLimits.homecomingMilliseconds
         }
-        let theirs = head?.headers.first("concord-cluster").map { Array($0) }
-        let isSameCluster = cluster.withLock { $0 == nil || theirs == nil || $0 == theirs }
-        roster.withLock { $0.noteHome(isReady: head?.status == 200 && isSameCluster, now: began) }
+        let isReady = cluster.withLock { head.map($0.isReady) == true }
+        roster.withLock { $0.noteHome(isReady: isReady, now: began) }
     }
 
     func findSurvivor() { if members.needsSurvivor { _ = call(.signOfLife, .ofSurvivors) } }
@@ -89,8 +85,8 @@ final class ClusterLink: Sendable {
                 var response = ServiceResponse(status: 200, headers: [], body: [])
                 do throws(LinkFailure) {
                     connection = try connect(to: member, within: timeout)
-                    head = try connection.send(shunningAncestors(request), while: isWanted)
-                    noteSuccessor(in: head)
+                    head = try connection.send(cluster.withLock { $0.shunningAncestors(request) }, while: isWanted)
+                    cluster.withLock { $0.note(head) }
                     if head.status >= 500 { response = try connection.whole(head, while: isWanted) }
                 } catch {
                     guard isAwaited() else { throw .abandoned }
@@ -99,26 +95,11 @@ final class ClusterLink: Sendable {
                     continue
                 }
                 defer { keep(connection) }
-                if head.status < 500, let id = head.headers.first("concord-cluster") {
-                    cluster.withLock { $0 = Array(id) }
-                }
                 roster.withLock { _ = offer.note(.success(response), in: &$0, now: now) }
                 if head.status < 500 { return try finish(connection, head, isWanted) }
             }
         }
         throw .abandoned
-    }
-
-    private func shunningAncestors(_ request: MemberRequest) -> MemberRequest {
-        guard let known = successor.withLock({ $0 }) else { return request }
-        var request = request
-        request.add("Concord-Successor", HexadecimalText.text(known.id).utf8)
-        return request
-    }
-
-    private func noteSuccessor(in head: HTTPResponse) {
-        guard let id = head.headers.first("concord-cluster").flatMap(HexadecimalText.number128) else { return }
-        successor.withLock { $0 = ClusterLineage(id).newestSuccessor(after: $0) }
     }
 
     // MARK: Connections

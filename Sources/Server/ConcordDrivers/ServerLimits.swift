@@ -82,13 +82,8 @@ package enum ServerLimits {
     package static let peerTroubleMilliseconds: UInt64 = 4000
     package static let redialMillisecondsMin: UInt64 = 20
     package static let redialMillisecondsMax: UInt64 = 1000
-    /// With the time to connect, an old member learns of a takeover within 5 s of its link's return.
-    static let ancestralRedialMilliseconds: UInt64 = 2000
-    /// A member that starts lets clients wait at most this long for its first attempt at each peer. A frozen peer would
-    /// take the whole time of a handshake.
-    package static let firstAttemptsMilliseconds: UInt64 = 2000
     /// A member keeps the notices of its cluster's first secrets. They fit in a frame of the handshake.
-    package static let takeoverNoticesMax = 16
+    static let takeoverNoticesMax = 16
     /// The maximum number of resolver threads, enough for one per name in all but the largest clusters.
     package static let lookupThreadsMax = 16
     /// The maximum number of name-to-thread assignments. They are all reset when the limit is reached.

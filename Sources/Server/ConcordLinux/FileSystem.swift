@@ -31,6 +31,12 @@ extension Directory {
         UInt64(max(0, unsafe concord_allocated_bytes(descriptor.number, name)))
     }
 
+    /// When any of its files was last written, since 1970; 0 if it has none.
+    package func lastWriteMilliseconds() throws(SystemError) -> UInt64 {
+        // Safe: the string lives as long as the call.
+        try list().map { UInt64(max(0, unsafe concord_written_milliseconds(descriptor.number, $0))) }.max() ?? 0
+    }
+
     /// - Returns: `nil` if new files in this directory are overwritten in place.
     package func copyingFileSystem() throws(SystemError) -> CopyOnWriteFileSystem? {
         switch try checked(concord_copying_file_system(descriptor.number), "get the file system of \(path)") {

@@ -38,19 +38,29 @@ package enum Server {
             checkSecrets(configuration, log: log)
             checkIgnoredSettings(configuration, log: log)
             try checkPermissions(in: configuration.dataDirectory)
+            let absence = absence(of: configuration)
             let lock = try lockedDirectory(configuration.dataDirectory, log: log)
             if let mark = StopMark(in: configuration.dataDirectory) {
                 return mark.report(
                     "\(mark.meaning), as its file \(mark.rawValue) says", name: configuration.name, log: log)
             }
-            let components = try makeComponents(configuration, lock: lock, log: log)
-            TakeoverFile.prepare(components.peers, in: configuration.dataDirectory, log: log)
+            let components = try makeComponents(configuration, lock: lock, absence: absence, log: log)
             checkDescriptorLimit(descriptorLimit, for: components, log: log)
             return try run(components, signals: signals)
         } catch {
             log.error("start_failed", [("reason", .text(error.reason)), ("advice", .text(error.advice))])
             return error.exit
         }
+    }
+
+    /// See `StartHold`. A member writes to its directory every second, and a clock that has gone back says nothing.
+    private static func absence(of configuration: ServerConfiguration) -> UInt64 {
+        guard SocketAddress.literal(configuration.peerListen)?.isLoopback != true else { return 0 }
+        let now = SystemClock.wallMilliseconds()
+        guard let written = try? Directory(configuration.dataDirectory).lastWriteMilliseconds(), written <= now else {
+            return .max
+        }
+        return now - written
     }
 
     private static func run(
@@ -140,7 +150,7 @@ package enum Server {
     // MARK: Components
 
     private static func makeComponents(
-        _ configuration: ServerConfiguration, lock: DirectoryLock, log: Logger
+        _ configuration: ServerConfiguration, lock: DirectoryLock, absence: UInt64, log: Logger
     ) throws(StartFailure) -> ServerLoop.Components {
         let now = SystemClock.monotonicMilliseconds()
         let poller = try system { () throws(SystemError) in try Poller() }
@@ -168,8 +178,7 @@ package enum Server {
             build: ServerConfiguration.build, seed: SystemRandom.uint64(), now: now)
         start.joins = joins
         start.joinsAsObserver = configuration.place.isObserver
-        let member = member(start, configuration)
-        let identity = member.withReplica { $0.identity }
+        let (member, credentials) = member(start, configuration, log: log)
         logListening(record, addresses, directory: configuration.dataDirectory, log: log)
         let ingress = try Ingress(
             configuration, member.gateway, endpoints: endpoints(configuration, addresses, tls),
@@ -192,17 +201,13 @@ package enum Server {
                 faults: FaultKeeper(selfCheck, log: log),
                 dataDirectory: configuration.dataDirectory,
                 isExposed: configuration.isExposed && configuration.allowsUnauthenticated,
-                peers: try PeerNetwork(
-                    poller: poller,
-                    credentials: PeerCredentials(
-                        identity: identity, secret: configuration.secret, previousSecret: configuration.previousSecret,
-                        expectedCluster: configuration.clusterID),
-                    log: log, seed: SystemRandom.uint64()),
+                peers: try PeerNetwork(poller: poller, credentials: credentials, log: log, seed: SystemRandom.uint64()),
+                absence: absence,
                 ingress: ingress, peerListener: peerListener,
                 probes: MemberProbes(
                     configuration.probeAllowList, ownPorts: ingress.portNumbers + [peerListener.port],
                     waking: poller.wakeup),
-                join: try joinThread(configuration, identity, tls, waking: poller.wakeup, log: log),
+                join: try joinThread(configuration, credentials.identity, tls, waking: poller.wakeup, log: log),
                 isRenamedJoiner: joins && !configuration.isNameDefault && configuration.name != record.name,
                 member: member)
         }
@@ -219,19 +224,28 @@ package enum Server {
         }
     }
 
-    private static func member(_ start: ReplicaStart, _ configuration: ServerConfiguration) -> Member {
+    private static func member(_ start: ReplicaStart, _ configuration: ServerConfiguration, log: Logger)
+        -> (Member, PeerCredentials)
+    {
         var start = start
+        var file = TakeoverFile.read(in: configuration.dataDirectory, log: log)
+        start.ancestors = AncestralAddresses(file?.addresses ?? [])
         start.clusterID = configuration.clusterID
         start.snapshots = configuration.snapshots
         start.raft = configuration.raft
         start.advertisedFeatureLevel = configuration.advertisedFeatureLevel
         start.jobThreshold = ReplicaLimits.jobThreshold
-        return Member(
+        let member = Member(
             Replica(start),
             environment: .init(
                 nanoseconds: SystemClock.monotonicNanoseconds, randomBytes: SystemRandom.bytes,
                 zones: ZoneDatabase(ZoneCache().zone)),
             requiresTokens: configuration.requiresTokens, now: start.now)
+        var credentials = PeerCredentials(
+            identity: member.withReplica { $0.identity }, secret: configuration.secret,
+            previousSecret: configuration.previousSecret, expectedCluster: configuration.clusterID)
+        file?.prepare(&credentials, in: configuration.dataDirectory, log: log)
+        return (member, credentials)
     }
 
     private static func endpoints(_ configuration: ServerConfiguration, _ addresses: Addresses, _ tls: ServerTLS)

@@ -4,12 +4,10 @@ internal import ConcordCommandLine
 internal import ConcordDrivers
 internal import ConcordLinux
 internal import ConcordModel
-internal import ConcordRaft
-internal import ConcordReplica
 
 /// The file `takeover`, with what a member of a successor needs to stop the old cluster. See docs/formats.md.
 struct TakeoverFile: Equatable {
-    /// The peer addresses of the old members. Only the member that was restored knows them.
+    /// The peer addresses of the old members. Only the member that was restored has them here.
     var addresses: [String] = []
     /// The tags of a `TakeoverNotice`, for each secret with which this member has run.
     private var tags: [[UInt8]] = []
@@ -19,7 +17,7 @@ struct TakeoverFile: Equatable {
 
     init(addresses: [String]) { self.addresses = addresses }
 
-    private init(in directory: String) throws(SystemError) {
+    init(in directory: String) throws(SystemError) {
         guard try Directory(directory).list().contains(Self.name) else { return }
         for line in try TextFile.read("\(directory)/\(Self.name)", bytesMax: Self.bytesMax).split(
             whereSeparator: \.isNewline)
@@ -52,24 +50,22 @@ struct TakeoverFile: Equatable {
         }
     }
 
-    /// Gives `peers` the old addresses and notices, and stores the notices of the present secrets. A failure must not
-    /// keep a successor from serving.
-    static func prepare(_ peers: PeerNetwork, in directory: String, log: Logger) {
-        let credentials = peers.credentials
-        guard let cluster = credentials.identity.clusterID, cluster.lineage.takeoverMilliseconds != nil else { return }
-        let present = [credentials.previousSecret, credentials.secret].compactMap { secret in
-            secret.map { TakeoverNotice.tag(of: cluster, secret: $0) }
-        }
+    /// A failure must not keep a successor from serving.
+    static func read(in directory: String, log: Logger) -> TakeoverFile? {
         do throws(SystemError) {
-            let stored = try TakeoverFile(in: directory)
-            peers.ancestralAddresses = stored.addresses
-            // Anybody can ask for a notice, and must get nothing from which to guess a secret that is in use.
-            let retired = stored.tags.filter { !present.contains($0) }.prefix(ServerLimits.takeoverNoticesMax)
-            if !retired.isEmpty { peers.credentials.notice = TakeoverNotice(cluster: cluster, tags: Array(retired)) }
-            var file = stored
-            file.tags = Array(
-                (stored.tags + present.filter { !stored.tags.contains($0) }).prefix(ServerLimits.takeoverNoticesMax))
-            if file != stored { try file.write(in: directory) }
+            return try TakeoverFile(in: directory)
+        } catch {
+            log.warning("takeover_file_failed", [("reason", "\(error)")])
+            return nil
+        }
+    }
+
+    /// Gives `credentials` the notices of earlier secrets, and stores those of the present ones.
+    mutating func prepare(_ credentials: inout PeerCredentials, in directory: String, log: Logger) {
+        let stored = tags
+        credentials.prepareNotice(from: &tags)
+        do throws(SystemError) {
+            if tags != stored { try write(in: directory) }
         } catch {
             log.warning("takeover_file_failed", [("reason", "\(error)")])
         }

@@ -16,12 +16,16 @@ extension FleetCluster {
         let position: LogPosition
     }
 
+    /// The log is kept elsewhere, and filling a segment of the usual size would take most of a run.
+    static let segmentBytes = 64 << 10
+
     static func position(ofName name: some StringProtocol) -> Int { Int(name.utf8.first ?? 0) - 0x61 }
 
     var positions: [Int] { scripted.members.map { Self.position(ofName: $0.name) } }
 
-    func backUp() -> Backup {
-        let (state, index) = (state, newest.replica.appliedIndex)
+    func backUp(at member: ScriptedMember? = nil) -> Backup {
+        let replica = (member ?? newest).replica
+        let (state, index) = (replica.state, replica.appliedIndex)
         return Backup(
             state: state, position: LogPosition(index: index, term: Term(state.epoch.rawValue), clock: state.clock))
     }
@@ -32,18 +36,25 @@ extension FleetCluster {
         let restore = ClusterRestore(
             member: member.id, name: member.name, peerAddress: member.address, takesOver: false,
             wallMilliseconds: BackupLimits.wallClock.lowerBound + now)
-        _ = try restore.make(backup.state, of: ClusterID(1), at: backup.position, on: member.disk)
-        let directory = try DataDirectory.open(member.disk, newMember: member.id, name: member.name)
-        member.log.hardState = directory.recovered.hardState
-        try member.restart(now: now) {
-            $0.record = directory.member.record
-            $0.joins = false
-        }
+        _ = try restore.make(
+            backup.state, of: ClusterID(1), at: backup.position, on: member.disk, segmentBytes: Self.segmentBytes)
+        try openRestored(member)
         let afterTurn = scripted.afterTurn
         scripted = ScriptedCluster(now: now)
         scripted.afterTurn = afterTurn
         scripted.add(member)
         serve(member)
+    }
+
+    func openRestored(_ member: ScriptedMember, ancestors: AncestralAddresses = AncestralAddresses()) throws {
+        let directory = try DataDirectory.open(
+            member.disk, newMember: member.id, name: member.name, segmentBytes: Self.segmentBytes)
+        member.log.hardState = directory.recovered.hardState
+        try member.restart(now: now) {
+            $0.record = directory.member.record
+            $0.joins = false
+            $0.ancestors = ancestors
+        }
     }
 
     /// Adds two voters at addresses that no member has had.
@@ -68,7 +79,7 @@ extension FleetCluster {
         throw Violation("the new members do not become voters")
     }
 
-    private func makeMember(_ name: String, like other: ScriptedMember) -> ScriptedMember {
+    func makeMember(_ name: String, like other: ScriptedMember) -> ScriptedMember {
         var start = ReplicaStart(
             inMemory: name, id: MemberID(UInt128(random.next())), listed: [], seed: random.next(), now: now)
         start.raft = other.start.raft

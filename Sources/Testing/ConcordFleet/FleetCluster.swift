@@ -13,10 +13,14 @@ import ConcordState
 
 /// Three members with their front ends, the network that leads to them, and the clock of a run.
 final class FleetCluster {
-    private struct Connection {
-        var input = ByteQueue()
-        var parser = HTTPResponseParser()
-        let finish: (ServiceResponse) -> Void
+    /// What a run with several sites adds to the network of the clients.
+    struct Sites {
+        /// The members' addresses that each client is given.
+        var positions: [Int]
+        /// Whether a client with this address gets a connection to the member.
+        var reaches: (String, ScriptedMember) -> Bool
+        /// Sees all that a member sends to its clients.
+        var observe: (ScriptedMember, [UInt8]) -> Void
     }
 
     var random: SeededRandom
@@ -24,9 +28,10 @@ final class FleetCluster {
     var lossPercent: UInt64 = 0
     var scripted = ScriptedCluster(now: 100_000)
     var highestPosition = 2
+    var sites: Sites?
     /// The latest first.
     private var events: [(at: UInt64, action: () throws -> Void)] = []
-    private var connections: [ObjectIdentifier: Connection] = [:]
+    private var connections: [ObjectIdentifier: ([UInt8]) -> Void] = [:]
 
     /// - Parameter heartbeat: in milliseconds. The checks of the state keep their pace in heartbeats.
     /// - Parameter zones: those of each member, by its name.
@@ -72,7 +77,7 @@ final class FleetCluster {
         http.serviceOfAgents = consul
         member.port.add(http)
         member.port.add(consul)
-        member.port.send = { [unowned self] in read($0) }
+        member.port.send = { [unowned self, unowned member] in read($0, of: member) }
     }
 
     func restart(_ member: ScriptedMember) throws {
@@ -107,6 +112,7 @@ final class FleetCluster {
     func end() {
         events = []
         connections = [:]
+        sites = nil
     }
 
     // MARK: Requests
@@ -116,45 +122,63 @@ final class FleetCluster {
         _ request: MemberRequest, from address: String, to position: Int, patience: UInt64,
         then finish: @escaping (ServiceResponse?) throws -> Void
     ) {
-        let member = positions.firstIndex(of: position).map { scripted.members[$0] }
-        var (isOver, opened) = (false, (channel: Channel, port: MemoryPort)?.none)
-        let end: (ServiceResponse?) throws -> Void = { [self] response in
+        call(request, from: address, to: position, patience: patience) { try finish($0.map(ServiceResponse.init)) }
+    }
+
+    func call(
+        _ request: MemberRequest, from address: String, to position: Int, patience: UInt64,
+        then finish: @escaping (HTTPResponse?) throws -> Void
+    ) {
+        let member = member(at: position, for: address)
+        var (isOver, close) = (false, {})
+        let end: (HTTPResponse?) throws -> Void = { response in
             guard !exchange(&isOver, with: true) else { return }
-            if let (channel, port) = opened.take() {
-                connections[ObjectIdentifier(channel)] = nil
-                if channel.stage != .closed, port === member?.port { port.gateway.close(channel) }
-            }
+            exchange(&close, with: {})()
             try finish(response)
         }
         after(patience) { try end(nil) }
         guard !random.chance(percent: lossPercent) else { return }
         after(random.below(5)) { [self] in
             guard !isOver, let member, !scripted.paused.contains(where: { $0 === member }) else { return }
-            let channel = member.port.connect(from: Channel.Origin(address: address))
-            opened = (channel, member.port)
-            connections[ObjectIdentifier(channel)] = Connection { [self] response in
-                if !random.chance(percent: lossPercent) { after(random.below(5)) { try end(response) } }
-            }
             var writer = ByteWriter()
             writer.writeRequestLine(request.method, target: request.target, host: Array("10.0.0.1".utf8))
             writer.writeRaw(request.headers)
             if request.isRead { writer.writeNoBody() } else { writer.writeBody(request.body) }
-            member.port.receive(writer.bytes, on: channel)
-            member.hasInput = true
+            var (input, parser) = (ByteQueue(), HTTPResponseParser())
+            close = connect(to: member, from: address, sending: writer.bytes) { [self] bytes in
+                input.append(bytes)
+                guard case .response(let response) = parser.parse(&input) else { return }
+                if !random.chance(percent: lossPercent) { after(random.below(5)) { try end(response) } }
+            }
         }
     }
 
-    private func read(_ channel: Channel) {
+    func member(at position: Int, for address: String) -> ScriptedMember? {
+        let member = positions.firstIndex(of: position).map { scripted.members[$0] }
+        return member.flatMap { sites?.reaches(address, $0) == false ? nil : $0 }
+    }
+
+    /// - Returns: what closes the connection.
+    func connect(
+        to member: ScriptedMember, from address: String, sending bytes: [UInt8],
+        receive: @escaping ([UInt8]) -> Void
+    ) -> () -> Void {
+        let port = member.port
+        let channel = port.connect(from: Channel.Origin(address: address))
+        connections[ObjectIdentifier(channel)] = receive
+        port.receive(bytes, on: channel)
+        member.hasInput = true
+        return { [self] in
+            connections[ObjectIdentifier(channel)] = nil
+            if channel.stage != .closed, port === member.port { port.gateway.close(channel) }
+        }
+    }
+
+    private func read(_ channel: Channel, of member: ScriptedMember) {
         let bytes = channel.output.take(channel.output.count)
-        guard !bytes.isEmpty, var connection = connections.removeValue(forKey: ObjectIdentifier(channel)) else {
-            return
-        }
-        connection.input.append(bytes)
-        guard case .response(let response) = connection.parser.parse(&connection.input) else {
-            return connections[ObjectIdentifier(channel)] = connection
-        }
-        connection.finish(
-            ServiceResponse(status: response.status, headers: response.headers.endToEndLines, body: response.body))
+        guard !bytes.isEmpty else { return }
+        sites?.observe(member, bytes)
+        connections[ObjectIdentifier(channel)]?(bytes)
     }
 
     // MARK: The administrator
@@ -194,5 +218,11 @@ final class FleetCluster {
         let (text, digest) = newToken(id)
         try administer(.createToken(id: Array(id.utf8), .digest(digest), TokenSettings(roles: [Array(role.utf8)])))
         return text
+    }
+}
+
+extension ServiceResponse {
+    init(_ response: HTTPResponse) {
+        self.init(status: response.status, headers: response.headers.endToEndLines, body: response.body)
     }
 }

@@ -20,7 +20,7 @@ enum FleetCaller: Hashable {
 class FleetHost {
     /// What the agent finds on its machine.
     struct Surroundings {
-        var tokens: () -> (own: String, lent: String?)
+        var tokens: () -> (own: String?, lent: String?)
         var metadata: [String: String] = [:]
         var files: () -> [SavedFile] = { [] }
         var run: (ProbeID, AgentChecks.Work) throws -> ProbeResult = { _, _ in .void }

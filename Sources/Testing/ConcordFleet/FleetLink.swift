@@ -8,6 +8,7 @@ final class FleetLink {
     private let machine: FleetHost
     private let cluster: FleetCluster
     private var roster: MemberRoster<Int>
+    private var answering = AnsweringCluster()
     private var isFindingSurvivor = false
     /// The services for which the cache may have an answer.
     var askedServices: Set<String> = []
@@ -19,7 +20,7 @@ final class FleetLink {
     init(of machine: FleetHost, _ cluster: FleetCluster, staleMilliseconds: UInt64) {
         self.machine = machine
         self.cluster = cluster
-        roster = MemberRoster(cluster.positions, random: cluster.random.next())
+        roster = MemberRoster(cluster.sites?.positions ?? cluster.positions, random: cluster.random.next())
         cache = LookupCache(bytesMax: AgentLimits.cachedBytesMax, ageMaxMilliseconds: staleMilliseconds)
     }
 
@@ -38,9 +39,10 @@ final class FleetLink {
         switch offer.next(in: &roster, now: cluster.now) {
         case .end(let answer): cluster.after(0, machine.inProcess { try finish(answer) })
         case .ask(let member, _):
-            ask(member, request, while: { [self, offer] in offer.isWorthWaiting(roster, now: cluster.now) }) {
-                [self] result in
-                offer.note(result, in: &roster, now: cluster.now)
+            let isWanted = { [self, offer] in offer.isWorthWaiting(roster, now: cluster.now) }
+            ask(member, answering.shunningAncestors(request), while: isWanted) { [self] result in
+                if case .success(let response) = result { answering.note(response) }
+                offer.note(result.map(ServiceResponse.init), in: &roster, now: cluster.now)
                 proceed(offer, request, finish)
                 try machine.noteMember()
             }
@@ -50,10 +52,13 @@ final class FleetLink {
     /// Like a thread, it looks several times a second whether the answer is still worth waiting for.
     private func ask(
         _ member: Int, _ request: MemberRequest, while isWanted: @escaping () -> Bool,
-        then finish: @escaping (AgentCall.Answer) throws -> Void
+        then finish: @escaping (Result<HTTPResponse, LinkFailure>) throws -> Void
     ) {
-        var (isOver, answer) = (false, ServiceResponse?.none)
+        var (isOver, answer) = (false, HTTPResponse?.none)
         let (source, began) = (machine.address, cluster.now)
+        if cluster.sites != nil, cluster.member(at: member, for: source) == nil {
+            return cluster.after(5, machine.inProcess { try finish(.failure(.unsent("refused"))) })
+        }
         let look = machine.inProcess { [self] in
             guard !isOver, answer != nil || !isWanted() || cluster.now > began + Self.connectionMilliseconds else {
                 return
@@ -64,7 +69,7 @@ final class FleetLink {
         poll(look, while: { !isOver })
         let isReport = request.method == .post && request.target.starts(with: "/v1/machines/".utf8)
         guard !machine.isCutOff, !(machine.losesReports && isReport) else { return }
-        cluster.send(request, from: source, to: member, patience: Self.connectionMilliseconds) { [machine] response in
+        cluster.call(request, from: source, to: member, patience: Self.connectionMilliseconds) { [machine] response in
             if !machine.isCutOff, source == machine.address { answer = response }
             try look()
         }
@@ -83,7 +88,7 @@ final class FleetLink {
         guard let home = roster.homeToTry(now: began) else { return }
         let request = MemberRequest(method: .get, target: Array("/readyz".utf8))
         ask(home, request, while: { [self] in cluster.now < began + AgentLimits.homecomingMilliseconds }) { [self] in
-            roster.noteHome(isReady: (try? $0.get())?.status == 200, now: began)
+            roster.noteHome(isReady: (try? $0.get()).map(answering.isReady) == true, now: began)
             try machine.noteMember()
         }
     }

@@ -47,6 +47,8 @@ package final class ScriptedCluster {
 
     package func add(_ member: ScriptedMember) { members.append(member) }
 
+    package func remove(_ member: ScriptedMember) { members.removeAll { $0 === member } }
+
     package func connect(_ one: ScriptedMember, _ other: ScriptedMember) {
         one.inputs.append(.peerConnected(other.identity))
         other.inputs.append(.peerConnected(one.identity))

@@ -61,6 +61,7 @@ package final class ScriptedMember {
     private var view: MemberView
     package private(set) var halt: HaltReason?
     package private(set) var targets: [String]
+    package private(set) var ancestralTargets: [String] = []
     package private(set) var finished = Finished()
 
     private var core: Member
@@ -120,6 +121,7 @@ package final class ScriptedMember {
         core = Member(Replica(start), environment: gateway.environment, now: now)
         port = MemoryPort(core.gateway)
         targets = replica.targets
+        ancestralTargets = replica.ancestralTargets
         inputs = []
         writes = []
         reads = []
@@ -156,6 +158,7 @@ package final class ScriptedMember {
         var intake = Member.Intake()
         intake.isPollCompleted = completesPolls
         core.endTurn(self, after: intake)
+        if effects.targets != nil { ancestralTargets = core.withReplica { $0.ancestralTargets } }
         probes += effects.probes.map { ($0.id, $0.probe, now) }
         core.withReplica { view.refresh(&$0, now: now) }
         guard halt == nil else { return effects }

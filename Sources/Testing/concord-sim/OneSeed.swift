@@ -88,7 +88,7 @@ struct OneSeed {
 }
 
 extension SeedResult {
-    /// Runs a scenario, a fleet or days.
+    /// Runs a scenario, a fleet, days or takeovers.
     /// - Returns: `nil` for a seed that has a `SimulationPlan`.
     static func runWithoutPlan(seed: UInt64, trace: ((String) -> Void)? = nil) -> SeedResult? {
         let stepsCount: Int
@@ -101,6 +101,10 @@ extension SeedResult {
         case .days:
             let result = Days.run(seed: seed, trace: trace)
             stepsCount = result.judged.count
+            problem = result.problem
+        case .takeovers:
+            let result = Takeovers.run(seed: seed, trace: trace)
+            stepsCount = result.reached.count
             problem = result.problem
         default: return runScenario(seed: seed, trace: trace)
         }

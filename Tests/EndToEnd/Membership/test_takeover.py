@@ -11,6 +11,7 @@ from typing import Any
 from advice import curing, doctor_of
 from launcher import (
     ENVIRONMENT,
+    LOOPBACK,
     PROGRAMS,
     ROOT,
     Member,
@@ -37,8 +38,8 @@ def secret(name: str, flag: str = "--cluster-secret-file") -> list[str]:
     return [flag, name]
 
 
-def old_cluster() -> list[Member]:
-    members = form_secure([Member(name, flags=secret("first")) for name in "abc"])
+def old_cluster(host: str = LOOPBACK) -> list[Member]:
+    members = form_secure([Member(name, host, flags=secret("first")) for name in "abc"])
     members[0].put("/site", "old")
     members[0].concord("snapshot", "save", "backup")
     return members
@@ -105,6 +106,41 @@ def old_members_that_start_serve_nothing() -> None:
     stop_for_good(old[1:])
     new.stop()
     stop_for_good([member.launch() for member in old[1:]], 30)
+
+
+def old_members_that_return_wait_for_a_successor_at_a_new_address() -> None:
+    run("ip", "address", "add", "10.9.0.1/32", "dev", "lo")
+    old = old_cluster("10.9.0.1")
+    kill(old)
+    new = restored("d").start()
+    time.sleep(5)
+    # Its next attempt comes only when they have a leader.
+    new.process.signal(signal.SIGSTOP)
+    for member in old:
+        member.launch()
+    until(lambda: any(member.events("ready") for member in old), "the old members have a leader")
+    with contextlib.closing(old[0].connect(trusting())) as connection, contextlib.suppress(OSError):
+        connection.timeout = 0.2
+        connection.request("GET", "/livez")
+        check(not connection.getresponse(), "an old member serves before a successor could dial it")
+    new.process.signal(signal.SIGCONT)
+    stop_for_good(old)
+
+
+def the_old_addresses_outlive_the_restored_member_and_a_second_restore() -> None:
+    old = old_cluster()
+    kill(old)
+    first = restored("d").start().at_highest_level()
+    joiner = Member("e", flags=[*secret("first"), "--join", first.url, "--join-token-file", "admin.token"])
+    joiner.token = first.token
+    joiner.with_certificate().start()
+    until(lambda: typed([joiner], "member", "remove", "d", "--wait").returncode == 0, "the restored member is removed")
+    first.process.wait(10)
+    stop_for_good([old[0].launch()], 10)
+    joiner.concord("snapshot", "save", "second")
+    joiner.stop()
+    restored("f", source="second").start()
+    stop_for_good([old[1].launch(), joiner.launch()], 10)
 
 
 def running_members_stop_when_the_link_returns() -> None:
@@ -223,6 +259,22 @@ def a_restore_keeps_the_revocations_in_the_old_data() -> None:
     check("is of the cluster" in run(*restore_words(Member("e"), "--drill", "--old-data", "d"), code=78), "other data")
 
 
+def a_second_restore_of_a_backup_keeps_what_the_first_has_revoked_and_stops_it() -> None:
+    old = old_cluster()
+    old[0].concord("token", "create", "leaked", "--role", "admin", "--out", "leaked.token")
+    old[0].concord("snapshot", "save", "later")
+    kill(old)
+    first = restored("d", source="later").start()
+    first.concord("token", "revoke", "leaked")
+    first.stop()
+    second = Member("e", flags=secret("first")).with_certificate()
+    second.token = first.token
+    run(*restore_words(second, "--take-over", "--lease-wait", "0s", "--old-data", "d", source="later"))
+    header = {"Authorization": "Bearer " + Path("leaked.token").read_text().strip()}
+    equal(second.start().ask("GET", "/v1/kv/site", headers=header).status, 401, "what the revoked token gets")
+    stop_for_good([first.launch()], 10)
+
+
 CLIENT = """
 import concord, time
 with concord.Client() as client:
@@ -275,7 +327,10 @@ def clients_never_return_while_the_link_is_cut() -> None:
 
 CASES = [
     a_takeover_needs_a_purpose_and_waits_for_the_old_cluster, old_members_that_start_serve_nothing,
+    old_members_that_return_wait_for_a_successor_at_a_new_address,
+    the_old_addresses_outlive_the_restored_member_and_a_second_restore,
     running_members_stop_when_the_link_returns, of_two_successors_the_later_wins, a_drill_or_a_stranger_stops_nobody,
     an_expired_token_returns_neither_by_a_restore_nor_by_an_outage, clients_never_return_while_the_link_is_cut,
     a_scheduled_run_since_the_backup_is_repeated_only_by_a_retry, a_restore_keeps_the_revocations_in_the_old_data,
+    a_second_restore_of_a_backup_keeps_what_the_first_has_revoked_and_stops_it,
 ]

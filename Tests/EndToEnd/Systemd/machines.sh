@@ -59,6 +59,10 @@ reboot_machines() {
     podman wait "$@" >/dev/null && boot "$@"
 }
 
+power_cut() { podman kill "$@" >/dev/null && podman wait "$@" >/dev/null; }
+
+holders() { PYTHONPATH=$ROOT/Sources/Client/python/src /usr/bin/python3 -B "$ROOT/Tests/EndToEnd/Systemd/holders.py" "$1"; }
+
 destroy() {
     podman rm --force --time 0 "$1" >/dev/null
     ip link delete "to-$1"

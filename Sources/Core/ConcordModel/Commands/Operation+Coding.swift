@@ -61,8 +61,10 @@ extension Operation {
             _ = try Operation.readFlags(&reader, known: 0)
             self = .cancelMemberChange
         case 20:
-            _ = try Operation.readFlags(&reader, known: 0)
-            self = .memberInfo(try MemberInfoOperation(decoding: &reader))
+            let hasAncestors = try Operation.readFlags(&reader, known: 1) != 0
+            var update = try MemberInfoOperation(decoding: &reader)
+            if hasAncestors { update.ancestors = try AncestralAddresses(decoding: &reader) }
+            self = .memberInfo(update)
         case 21...22: self = .capacity(try CapacityOperation(kind: kind, decoding: &reader))
         case 23: self = .undo(try UndoOperation(decoding: &reader))
         case 32...34, 54, 58: self = .lease(try LeaseOperation(kind: kind, decoding: &reader))
@@ -134,8 +136,9 @@ extension Operation {
             change.encode(into: &writer)
         case .cancelMemberChange, .expireNodes: writer.write(UInt16(0))
         case .memberInfo(let info):
-            writer.write(UInt16(0))
+            writer.write(UInt16(info.ancestors.isEmpty ? 0 : 1))
             info.encode(into: &writer)
+            info.ancestors.encode(into: &writer)
         case .lease(let lease): lease.encodeBody(into: &writer)
         case .lock(let lock): lock.encodeBody(into: &writer)
         case .pathGuard(let pathGuard): pathGuard.encodeBody(into: &writer)

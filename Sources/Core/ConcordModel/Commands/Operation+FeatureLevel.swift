@@ -9,7 +9,7 @@ extension Operation {
         case .changeSettings(let values): values.map(\.setting.featureLevel).max() ?? 1
         case .changeMembers(let change) where !change.assignments.isEmpty: MemberAssignments.featureLevel
         case .increment, .delete, .raiseFeatureLevel, .changeMembers, .cancelMemberChange: 1
-        case .memberInfo: 2
+        case .memberInfo(let update): update.ancestors.isEmpty ? 2 : AncestralAddresses.featureLevel
         case .lease(.grant(_, let process)) where !process.isEmpty: ModelLimits.holdersFeatureLevel
         case .lease(.evict): ModelLimits.holdersFeatureLevel
         case .lease(.prolong): ModelLimits.leaseDeadlinesFeatureLevel

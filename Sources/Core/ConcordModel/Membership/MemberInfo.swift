@@ -32,10 +32,13 @@ package struct MemberInfo: Equatable, Sendable {
 package struct MemberInfoOperation: Equatable, Sendable {
     package var member: UInt128
     package var info: MemberInfo
+    /// What the restore has told this member. Only a log entry carries it, and no message between peers.
+    package var ancestors: AncestralAddresses
 
-    package init(member: UInt128, info: MemberInfo) {
+    package init(member: UInt128, info: MemberInfo, ancestors: AncestralAddresses = AncestralAddresses()) {
         self.member = member
         self.info = info
+        self.ancestors = ancestors
     }
 }
 

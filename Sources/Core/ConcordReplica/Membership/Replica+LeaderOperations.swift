@@ -88,9 +88,15 @@ extension Replica {
         return room
             + state.members.members.compactMap { member in
                 guard let reported = info(of: MemberID(member.id)) else { return nil }
-                if let known = member.info, known.hasSameContent(as: reported) { return nil }
-                return .memberInfo(MemberInfoOperation(member: member.id, info: reported))
+                let ancestors = member.id == record.id.rawValue ? unreportedAncestors : AncestralAddresses()
+                if let known = member.info, known.hasSameContent(as: reported), ancestors.isEmpty { return nil }
+                return .memberInfo(MemberInfoOperation(member: member.id, info: reported, ancestors: ancestors))
             }
+    }
+
+    private var unreportedAncestors: AncestralAddresses {
+        let isDue = state.featureLevel >= AncestralAddresses.featureLevel && state.members.ancestors.isEmpty
+        return isDue ? start.ancestors : AncestralAddresses()
     }
 
     /// Returns the highest feature level that all voters and learners support, if it exceeds the current level. The

@@ -186,6 +186,11 @@ extension Replica {
         return Set(listed + members + peers.nonMemberAddresses).sorted()
     }
 
+    /// The other addresses to dial, in order to stop the members of older clusters. They change along with `targets`.
+    package var ancestralTargets: [String] {
+        Set(start.ancestors.all + state.members.ancestors.all).subtracting(targets).sorted()
+    }
+
     /// It changes only in a turn that reports `targets`.
     package var observers: Set<MemberID> { Set(peers.members.filter { $0.role == .observer }.map(\.id)) }
 }

@@ -113,6 +113,7 @@ int64_t concord_free_bytes(int directory);
 int64_t concord_free_inodes(int directory);
 int concord_check_writable(const char *path);
 int64_t concord_allocated_bytes(int directory, const char *name);
+int64_t concord_written_milliseconds(int directory, const char *name);
 // Disables btrfs copy-on-write for files created in the directory from now on.
 int concord_disable_copy_on_write(int directory);
 // Issues FS_IOC_SHUTDOWN without flushing the journal, to simulate a power failure in tests.

@@ -244,6 +244,12 @@ extension HandshakeFailure {
         }
     }
 
+    /// The cluster to which this member must give way. A handshake names another only after it has proved the secret.
+    package var successor: ClusterID? {
+        guard case .otherCluster(let theirs, let own) = self, theirs.succeeds(own) else { return nil }
+        return theirs
+    }
+
     /// A short name for the log.
     package var name: String {
         switch self {

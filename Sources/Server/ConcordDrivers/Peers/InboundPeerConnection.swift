@@ -36,12 +36,8 @@ final class InboundPeerConnection {
     ) throws(SystemError) {
         token = Token(.inbound, key: key)
         deadline = now + ServerLimits.handshakeMilliseconds
-        handshake = Handshake(
-            role: .acceptor, identity: credentials.identity, secret: credentials.secret,
-            previousSecret: credentials.previousSecret,
-            nonce: SystemRandom.bytes(count: PeerHello.nonceBytes), expectedCluster: credentials.expectedCluster,
-            output: &output)
-        handshake.notice = credentials.notice
+        let nonce = SystemRandom.bytes(count: PeerHello.nonceBytes)
+        handshake = credentials.handshake(as: .acceptor, nonce: nonce, output: &output)
         try PeerSockets.tune(socket)
         try poller.loop.watch(socket.number, token: token.rawValue, interest: .readable)
         tls = credentials.tls

@@ -1,7 +1,6 @@
 internal import ConcordBytes
 internal import ConcordLinux
-package import ConcordRaft
-package import ConcordReplica
+internal import ConcordReplica
 
 /// A connection dialled by this member. After the handshake, this member only sends on it.
 final class OutboundPeerConnection {
@@ -79,11 +78,8 @@ final class OutboundPeerConnection {
             }
             phase = .handshaking
             deadline = now + ServerLimits.handshakeMilliseconds
-            handshake = Handshake(
-                role: .dialer, identity: credentials.identity, secret: credentials.secret,
-                nonce: SystemRandom.bytes(count: PeerHello.nonceBytes), expectedCluster: credentials.expectedCluster,
-                output: &output)
-            handshake?.notice = credentials.notice
+            let nonce = SystemRandom.bytes(count: PeerHello.nonceBytes)
+            handshake = credentials.handshake(as: .dialer, nonce: nonce, output: &output)
             handshake?.seeksRelatives = seeksRelatives
             return flush(now: now)
         case .handshaking:
@@ -198,27 +194,6 @@ final class OutboundPeerConnection {
             interest = wanted
         }
         return nil
-    }
-}
-
-/// The identity and secret that this member uses in peer handshakes.
-package struct PeerCredentials {
-    package var identity: PeerIdentity
-    /// Empty if there is no secret, which is allowed only when both listeners are on loopback.
-    package var secret: [UInt8]
-    /// The secret that is being replaced, if any.
-    package var previousSecret: [UInt8]?
-    /// The only cluster this member may join if it has none yet; `nil` allows any.
-    package var expectedCluster: ClusterID?
-    package var tls: ServerTLS.Port?
-    /// For ancestors that have a secret which this member no longer has.
-    package var notice: TakeoverNotice?
-
-    package init(identity: PeerIdentity, secret: [UInt8], previousSecret: [UInt8]?, expectedCluster: ClusterID?) {
-        self.identity = identity
-        self.secret = secret
-        self.previousSecret = previousSecret
-        self.expectedCluster = expectedCluster
     }
 }
 

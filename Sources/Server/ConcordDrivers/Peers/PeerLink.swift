@@ -12,6 +12,7 @@ final class PeerLink {
     var outbound: OutboundPeerConnection?
     /// When to dial next. Applies only while `outbound` is `nil` and no name lookup is pending.
     var nextDial: UInt64 = 0
+    var dialledAt: UInt64 = 0
     var isResolving = false
     /// Whether the link is dialled only once, to tell an outdated run of a member that it must halt.
     var isDismissal = false
@@ -67,11 +68,11 @@ final class PeerLink {
         backoff = min(backoff * 2, ServerLimits.redialMillisecondsMax)
     }
 
-    /// Such an address usually stays dead, but an old member that returns must learn of the takeover within seconds.
-    func planAncestralRedial(now: UInt64) {
+    /// Such an address usually stays dead, but an old member that returns waits only so long for word of the takeover.
+    func planAncestralRedial() {
         outbound = nil
         failuresCount += 1
-        nextDial = now + ServerLimits.ancestralRedialMilliseconds
+        nextDial = dialledAt + TakeoverLimits.redialMilliseconds
     }
 
     /// Schedules a redial without backoff, for example after a long-lived connection closes.
@@ -89,6 +90,15 @@ final class PeerLink {
 }
 
 extension PeerNetwork {
+    /// Whether each address has been reached, or an attempt at it has failed.
+    package var hasTriedAll: Bool { links.allSatisfy { $0.lastIdentity != nil || $0.failuresCount > 0 } }
+
+    /// A member that has yet to join has nothing to give up.
+    func noteSuccessor(in failure: HandshakeFailure) {
+        guard credentials.identity.clusterID != nil, let successor = failure.successor else { return }
+        events.append(.superseded(by: successor))
+    }
+
     /// The links that have ever reached a member. One that is down has no round trip.
     package var linkFigures: [(peer: MemberID, failuresCount: UInt64, roundTripMicroseconds: UInt64?)] {
         links.compactMap { link in

@@ -22,8 +22,6 @@ package final class PeerNetwork {
     package var handshakes = HandshakeQueue()
     /// The members that nothing waits for.
     package var observers: Set<MemberID> = []
-    /// The peer addresses of the cluster from which this one has taken over. `setTargets` adds them.
-    package var ancestralAddresses: [String] = []
 
     private let poller: Poller
     private let log: Logger
@@ -50,10 +48,9 @@ package final class PeerNetwork {
     // MARK: Targets and sending
 
     /// Replaces the set of addresses to dial. Existing links to addresses that remain are kept.
-    package func setTargets(_ addresses: [String], now: UInt64) {
+    package func setTargets(_ addresses: [String], ancestral: [String] = [], now: UInt64) {
         var kept: [PeerLink] = []
         // A member that replaces another at the same address finds that address in older configurations.
-        let ancestral = ancestralAddresses.filter { !addresses.contains($0) }
         for address in addresses + ancestral where address != credentials.identity.peerAddress {
             let isAncestral = ancestral.contains(address)
             if let link = links.first(where: {
@@ -133,7 +130,7 @@ package final class PeerNetwork {
                 case .failure(let error):
                     link.didResolve([])
                     if link.isAncestral {
-                        link.planAncestralRedial(now: now)
+                        link.planAncestralRedial()
                         continue
                     }
                     complain(link.address, "peer_unreachable", "\(error)", now: now)
@@ -146,6 +143,7 @@ package final class PeerNetwork {
     // MARK: Dialling
 
     private func startDial(_ link: PeerLink, now: UInt64) {
+        link.dialledAt = now
         guard let address = link.takeAddress() else {
             link.isResolving = true
             resolver.resolve(link.target)
@@ -231,7 +229,7 @@ package final class PeerNetwork {
         if link.usesPlaintext { return link.redialAtOnce(now: now) }
         if link.isAncestral {
             if case .handshake(.otherCluster) = end { report(link, end, nil, now: now) }
-            return link.planAncestralRedial(now: now)
+            return link.planAncestralRedial()
         }
         let wasLongLived = outbound?.identity != nil && now >= (outbound?.establishedAt ?? now) + 1000
         report(link, end, outbound?.identity, now: now)

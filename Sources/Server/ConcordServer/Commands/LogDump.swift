@@ -158,6 +158,8 @@ enum LogDump {
         writeText("client_url", [UInt8](memberInfo.info.clientURL.utf8), into: &writer)
         writeNumber("member_feature_level", UInt64(memberInfo.info.featureLevel), into: &writer)
         writeText("build", [UInt8](memberInfo.info.build.utf8), into: &writer)
+        guard !memberInfo.ancestors.isEmpty else { return }
+        writeText("ancestors", [UInt8](memberInfo.ancestors.all.joined(separator: " ").utf8), into: &writer)
     }
 
     static func begin(

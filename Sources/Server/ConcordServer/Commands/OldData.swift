@@ -1,23 +1,29 @@
 internal import ConcordDrivers
 internal import ConcordModel
 internal import ConcordRaft
+internal import ConcordReplica
 internal import ConcordState
 
-/// What a stopped member of the old cluster knows of the time after the source of a restore.
+/// What a stopped member of the old cluster, or of an earlier restore, knows of the time after the source of a restore.
 struct OldData {
+    /// The source's cluster, or the member's if that has taken over from it.
+    let cluster: ClusterID
     let reached: (revision: UInt64, epoch: UInt64)
     /// `nil` if the member knows nothing later than the source.
     let access: AccessTable?
+    let members: [ClusterMember]
 
     init(in directory: String, after source: RestoreSource) throws(OfflineFailure) {
         let old = try StoppedDirectory.content(of: directory)
-        guard old.cluster == source.cluster else {
+        guard old.cluster.lineage.isRelative(of: source.cluster.lineage) else {
             throw OfflineFailure(
                 exit: .configuration,
                 message: "\(directory) is of the cluster \(old.cluster), and the backup of \(source.cluster). Nothing "
                     + "was created")
         }
+        cluster = old.cluster.succeeds(source.cluster) ? old.cluster : source.cluster
         reached = (old.state.revision.rawValue, old.position.term.rawValue)
+        members = old.state.members.members
         access = old.state.revision > source.state.revision ? old.state.access : nil
     }
 }

@@ -2,6 +2,7 @@ internal import ConcordBackup
 internal import ConcordCommandLine
 internal import ConcordDrivers
 internal import ConcordLinux
+internal import ConcordModel
 internal import ConcordRaft
 internal import ConcordState
 internal import ConcordStorage
@@ -37,8 +38,8 @@ enum RestoreCommand {
             let lock = try lockedDirectory(options.directory)
             let id = MemberID(SystemRandom.uint128())
             let security = RestoredSecurity(source.state, revoked: revoked)
-            let old = options.takesOver ? OldCluster(source) : nil
-            if let old { try old.awaitEnd(for: options.leaseWait ?? old.leaseWait) }
+            let old = options.takesOver ? oldCluster(of: source, later, options) : nil
+            if let old { try old.awaitEnd(for: options.leaseWait ?? .milliseconds(old.leaseWaitMilliseconds)) }
             let summary = try make(source, later, id, options)
             if let old { try record(old, in: options.directory) }
             withExtendedLifetime(lock) { report(summary, id, options, security) }
@@ -47,6 +48,13 @@ enum RestoreCommand {
             StandardStream.error.write("concordd restore: \(error.message)\n")
             return error.exit
         }
+    }
+
+    private static func oldCluster(of source: RestoreSource, _ later: OldData?, _ options: Options) -> OldCluster {
+        // A successor that has never reached feature level 7 has the older addresses only in this file.
+        let files = [options.file, options.oldData].compactMap { $0.flatMap { try? TakeoverFile(in: $0) } }
+        return OldCluster(
+            source.cluster, source.state, later: later?.members ?? [], recorded: files.flatMap(\.addresses))
     }
 
     // MARK: The backup
@@ -140,7 +148,7 @@ enum RestoreCommand {
         }
         do throws(ClusterRestoreError) {
             return try restoration.make(
-                source.state, of: source.cluster, at: source.position, on: disk,
+                source.state, of: later?.cluster ?? source.cluster, at: source.position, on: disk,
                 ignoredFiles: InterruptedRestore.ignoredFiles)
         } catch {
             // Another process has added files since the emptiness check. They must not be deleted.
@@ -153,7 +161,7 @@ enum RestoreCommand {
 
     private static func record(_ old: OldCluster, in path: String) throws(OfflineFailure) {
         do throws(SystemError) {
-            try TakeoverFile(addresses: old.peerAddresses).write(in: path)
+            try TakeoverFile(addresses: old.peerAddresses.all).write(in: path)
         } catch {
             throw OfflineFailure(exit: .storageFailed, message: "\(error)\(clear(path))")
         }

@@ -215,16 +215,15 @@ extension ServerLoop {
 
     // MARK: Takeovers
 
-    /// Lets clients wait until each peer has been tried, since one of them may belong to a successor.
-    func holdClientsForFirstAttempts() {
-        guard replica.record.clusterID != nil, !peers.hasTriedAll else { return }
-        clientsHeldUntil = now + ServerLimits.firstAttemptsMilliseconds
+    func beginStartHold() {
+        guard replica.record.clusterID != nil, startHold?.isOver(hasTriedAll: peers.hasTriedAll, now: now) == false
+        else { return startHold = nil }
         for port in ingress.streamPorts { port.hold(true) }
     }
 
-    func releaseClientsAfterFirstAttempts() {
-        guard exit == nil, now >= clientsHeldUntil || peers.hasTriedAll else { return }
-        clientsHeldUntil = .max
+    func endStartHoldIfOver() {
+        guard exit == nil, startHold?.isOver(hasTriedAll: peers.hasTriedAll, now: now) == true else { return }
+        startHold = nil
         for port in ingress.streamPorts { port.hold(false) }
     }
 

@@ -54,8 +54,8 @@ final class ServerLoop: MemberOwner {
     /// A reason for dropping a client can quote the client, which must not crowd out the member's own warnings.
     var dropThrottle = LogThrottle(intervalMilliseconds: 10_000)
     var exit: ServerExit?
-    /// `.max` unless clients wait for the first attempts at the peers.
-    var clientsHeldUntil = UInt64.max
+    /// `nil` once clients no longer wait for word of a successor.
+    var startHold: StartHold?
     private var wasReady = false
     /// The leader in the latest line of the log.
     var loggedLeader: MemberID?
@@ -77,6 +77,8 @@ final class ServerLoop: MemberOwner {
         /// Whether other machines reach the client port before there are tokens.
         var isExposed: Bool
         var peers: PeerNetwork
+        /// See `StartHold`.
+        var absence: UInt64
         var ingress: Ingress
         var peerListener: Listener
         var probes: MemberProbes
@@ -98,6 +100,7 @@ final class ServerLoop: MemberOwner {
         dataDirectory = components.dataDirectory
         mayWarnOfOpenAccess = components.isExposed
         peers = components.peers
+        startHold = StartHold(absence: components.absence, now: now)
         ingress = components.ingress
         gateway = ingress.gateway
         clientWorker = try WorkerThread(name: "responses", isUrgent: false, waking: poller.wakeup)
@@ -131,7 +134,7 @@ final class ServerLoop: MemberOwner {
         follow(targets: replica.targets)
         member.beginTurn(now: now, wallMilliseconds: SystemClock.wallMilliseconds())
         member.endTurn(self)
-        holdClientsForFirstAttempts()
+        beginStartHold()
         _ = turns.takeWork(threadNanoseconds: SystemClock.threadTimeNanoseconds())
         while exit == nil {
             try turn()
@@ -153,7 +156,7 @@ final class ServerLoop: MemberOwner {
         takeTimers()
         var intake = takeInput(isNew: polls, start: start)
         takePeerEvents()
-        if clientsHeldUntil != .max { releaseClientsAfterFirstAttempts() }
+        if startHold != nil { endStartHoldIfOver() }
         intake.endedAt = SystemClock.monotonicNanoseconds() / 1_000_000
         member.endTurn(self, after: intake)
         if member.shutdown.hasEnded { finishShutdown() }
@@ -175,7 +178,7 @@ final class ServerLoop: MemberOwner {
 
     private var nextDeadline: UInt64 {
         guard backlogs == peers.backlogs else { return 0 }
-        let deadline = min(member.nextDeadline, peers.nextDeadline, ingress.nextDeadline, clientsHeldUntil)
+        let deadline = min(member.nextDeadline, peers.nextDeadline, ingress.nextDeadline, startHold?.deadline ?? .max)
         return min(deadline, peerListener.resumesAt ?? .max, checkChanges.nextDeadline, faults.nextDeadline)
     }
 
@@ -316,7 +319,7 @@ final class ServerLoop: MemberOwner {
     }
 
     private func follow(targets: [String]) {
-        peers.setTargets(targets, now: now)
+        peers.setTargets(targets, ancestral: member.withReplica { $0.ancestralTargets }, now: now)
         peers.observers = member.withReplica { $0.observers }
     }
 

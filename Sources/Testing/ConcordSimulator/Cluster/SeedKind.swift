@@ -27,6 +27,8 @@ package enum SeedKind: String, CaseIterable, Sendable {
     case sites
     /// Hours and days in which little happens, for the rules that act only after them. It runs in `ConcordFleet`.
     case days
+    /// Clusters that are restored, beside their old members, agents and programs. It runs in `ConcordFleet`.
+    case takeovers
 
     package static let seedsCount: UInt64 = 1_000_000_000
 

@@ -1,3 +1,5 @@
+import ConcordModel
+
 /// Something that costs a request or a process to find out, so a plan asks for it only when it matters.
 package enum DeployQuestion: Hashable, Sendable {
     case machine(String)
@@ -130,5 +132,11 @@ package struct StoredPosition: Sendable {
         self.index = index
         self.revision = revision
         self.epoch = epoch
+    }
+
+    /// Whether both are of one cluster, or of clusters that have taken over from one.
+    func isRelative(of other: StoredPosition) -> Bool {
+        guard let one = UInt128(cluster, radix: 16), let other = UInt128(other.cluster, radix: 16) else { return false }
+        return ClusterLineage(one).isRelative(of: ClusterLineage(other))
     }
 }

@@ -62,7 +62,9 @@ extension DeployPlan {
         }
         let source = backup == nil ? MachineProtocol.clearedData : "-"
         var words = ["restore", "--from", source, "--name", own, "--peer-listen", peer] + flags
-        if let backup, !revivesTokens, try position(.clearedLog(name))?.cluster == position(.backup(backup))?.cluster {
+        if let backup, !revivesTokens, let source = try position(.backup(backup)),
+            try position(.clearedLog(name))?.isRelative(of: source) == true
+        {
             words += ["--old-data", MachineProtocol.clearedData]
         }
         steps.append(.restore(MachineCommand(words, data: try target.data(of: name)), on: name, backup: backup))

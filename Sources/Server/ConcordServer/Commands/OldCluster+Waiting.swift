@@ -1,36 +1,14 @@
+internal import ConcordBackup
 internal import ConcordCommandLine
 internal import ConcordDrivers
 internal import ConcordHTTP
 internal import ConcordLinux
-internal import ConcordModel
 internal import ConcordRaft
 internal import ConcordReplica
-internal import ConcordState
 internal import ConcordText
 
-/// The cluster from which a restore takes over, as its source describes it.
-struct OldCluster {
-    let peerAddresses: [String]
-    /// How long a lease may last that was granted after the source was written.
-    let leaseWait: Duration
-    private let id: ClusterID
-    private let urls: [EndpointURL]
-
-    /// Only a job on a calendar has a longer TTL by default.
-    private static let leaseWaitMillisecondsMin: UInt64 = 15_000
-    /// Leases with longer TTLs mostly let keys expire. The ones in the source last for another TTL anyway.
-    private static let leaseWaitMillisecondsMax: UInt64 = 180_000
+extension OldCluster {
     private static let answerMilliseconds: UInt64 = 1000
-
-    init(_ source: RestoreSource) {
-        let members = source.state.members.members
-        id = source.cluster
-        peerAddresses = members.map(\.address)
-        urls = members.compactMap { $0.info.flatMap { EndpointURL($0.clientURL) } }
-        let ttls = source.state.leaseTTLs(from: LeaseID(0), limit: .max).lazy.map(\.ttlMilliseconds)
-        let longest = ttls.filter { $0 <= Self.leaseWaitMillisecondsMax }.max() ?? 0
-        leaseWait = .milliseconds(max(longest, Self.leaseWaitMillisecondsMin))
-    }
 
     /// Returns once the old cluster has been without a quorum for `wait`, as far as this machine can tell.
     func awaitEnd(for wait: Duration) throws(OfflineFailure) {
@@ -47,6 +25,7 @@ struct OldCluster {
     }
 
     private func requireSilence() throws(OfflineFailure) {
+        let urls = clientURLs.compactMap { EndpointURL($0) }
         guard let url = urls.first(where: { (try? isReady($0)) == true }) else { return }
         throw OfflineFailure(
             exit: .inUse,
@@ -67,6 +46,6 @@ struct OldCluster {
         let theirs = response.headers.first("concord-cluster").flatMap {
             ClusterID(String(decoding: $0, as: UTF8.self))
         }
-        return response.status == 200 && theirs?.lineage.isRelative(of: id.lineage) == true
+        return response.status == 200 && theirs.map(stillServes) == true
     }
 }

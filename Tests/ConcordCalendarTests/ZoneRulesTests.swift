@@ -15,6 +15,7 @@ import Testing
 
     @Test(arguments: [
         ("Berlin", "did you mean Europe/Berlin?"), ("Europe/New York", "did you mean America/New_York?"),
+        ("GMT+2", "Etc/GMT-2, with the opposite sign, for UTC+2"), ("utc-05", "Etc/GMT+5, with the opposite sign"),
         ("Europe", "there is no time zone 'Europe'"), ("CEST", "names such as Europe/London"),
         ("Europe/London/x", "there is no time zone"), ("+02:00", "is not the name"), ("", "is not the name"),
         ("../zoneinfo/UTC", "is not the name"), ("/UTC", "is not the name"), ("Europe/../UTC", "is not the name"),
@@ -23,6 +24,18 @@ import Testing
     ])
     func `a refusal names the cause`(typed: String, cause: String) {
         #expect(refusal { try zone(typed) }.contains(cause))
+    }
+
+    @Test func `an old name is found without a file of its own`() throws {
+        struct WithoutOldNames: ZoneSource {
+            let files = ZoneFiles()
+
+            func names(in folder: String) -> [String]? { files.names(in: folder)?.filter { $0 != "US" } }
+            func bytes(of file: String, limit: Int) -> [UInt8]? { files.bytes(of: file, limit: limit) }
+        }
+        let old = try ZoneRules.load("us/eastern", from: WithoutOldNames())
+        #expect(old.name == "US/Eastern")
+        #expect(try old.digest == zone("America/New_York").digest)
     }
 
     @Test func `digests tell zones and expressions apart by their times, and not by their spelling`() throws {

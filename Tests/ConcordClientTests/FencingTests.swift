@@ -32,6 +32,49 @@ import Testing
         #expect(tokens("GET /v1/kv/a") == [nil])
     }
 
+    @Test func `a lock's own writes carry its token from any task, and end with its scope`() async throws {
+        let client = try clock.client(of: cluster)
+        let lock = try await client.withLock("/x") { lock in
+            _ = try await Task.detached { try await lock.put("/a", "x") }.value
+            try await lock.put("/a", "y")
+            return lock
+        }
+        let error = try await failure { () throws(ConcordError) in try await lock.delete("/a") }
+        #expect(error.code == .leaseExpired && tokens("DELETE /v1/kv/a").isEmpty)
+        #expect(tokens("PUT /v1/kv/a") == Array(repeating: "\(lock.token); lock=\"/x\"", count: 2))
+    }
+
+    @Test func `a task that outlives a released lock goes on without it`() async throws {
+        let client = try clock.client(of: cluster)
+        let (released, signal) = AsyncStream.makeStream(of: Void.self)
+        let task = try await client.withLock("/x") { _ in
+            Task {
+                for await _ in released {}
+                try await client.put("/a", "x")
+            }
+        }
+        signal.finish()
+        _ = try await task.value
+        #expect(tokens("PUT /v1/kv/a") == [nil])
+    }
+
+    @Test(arguments: ["http://own:1", "http://other:1"])
+    func `writes carry the locks of an enclosing command, if it has the same cluster`(around: String) async throws {
+        let transport = ScriptedTransport([.success(.node())])
+        let client = try ConcordClient(
+            endpoints: ["http://own:1"], transport: transport, options: ConcordClient.Options(), environment: .system,
+            variables: [
+                "CONCORD_LOCK": "/in%20ner /outer", "CONCORD_FENCING_TOKEN": "9 4", "CONCORD_LOCK_CLUSTER": "c1",
+                "CONCORD_ENDPOINTS": around,
+            ])
+        try await client.put("/a", "x")
+        let headers = transport.sent[0].request.headers.filter {
+            $0.name.hasSuffix("Token") || $0.name.hasSuffix("Cluster")
+        }
+        let expected = around.contains("own") ? [#"9; lock="/in%20ner", 4; lock="/outer""#, "c1"] : []
+        #expect(headers.map(\.value) == expected)
+    }
+
     @Test func `a fencing token is not sent to another cluster`() async throws {
         let client = try clock.client(of: cluster)
         let elsewhere = ScriptedTransport([.success(.node())])

@@ -23,6 +23,27 @@ import Testing
         #expect(ServiceInstance(address: "10.0.0.7", port: 80, id: "web-1").id == "web-1")
     }
 
+    @Test func `a registration and a view outlast a token that comes late`() async throws {
+        let client = try clock.client(of: cluster) { _, _ in true }
+        try await client.put("/k", "old")
+        var values = client.values(of: "/k").makeAsyncIterator()
+        _ = try await values.next()
+        try await client.withRegistration(of: instance, as: "web") {
+            await clock.pass(.seconds(1))
+            cluster.setFault { _ in .answer(.problem(401, "unauthenticated")) }
+            let later = Task {
+                await clock.pass(.seconds(30))
+                #expect(registered.isEmpty)
+                cluster.setFault(nil)
+                try await client.put("/k", "new")
+                await clock.pass(.seconds(10))
+            }
+            #expect(try await values.next()??.value == "new")
+            try await later.value
+            #expect(registered == ["10.0.0.7:8080"])
+        }
+    }
+
     @Test func `an instance is registered once it listens and removed when its body exits`() async throws {
         let listens = Mutex(false)
         let client = try clock.client(of: cluster) { host, port in

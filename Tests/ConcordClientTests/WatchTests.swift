@@ -54,6 +54,19 @@ import Testing
         await eventually { transport.abandonedCount == 1 }
     }
 
+    @Test(arguments: [TransportReply.problem(401, "unauthenticated"), .problem(403, "forbidden"), .init(status: 404)])
+    func `a watch outlasts a refusal, unless it is the first answer`(refusal: TransportReply) async throws {
+        let refused = StreamingTransport.Script(lines: [], end: .success(refusal))
+        let transport = StreamingTransport([
+            .init(lines: [line(.synced(revision: 7))]), refused, .init(lines: ["<html>"]),
+            .init(lines: [put(8)], end: nil),
+        ])
+        #expect(try await updates(2, try client(transport).watch("/a")) == ["state [] at 7", #"changes ["/a"] at 8"#])
+        await #expect(throws: ConcordError.self) {
+            try await updates(1, try client(StreamingTransport([refused])).watch("/a"))
+        }
+    }
+
     @Test func `a cache ends at the last of several changes to a path in one revision`() async throws {
         let events = [("put", "/a/b"), ("put", "/a/c"), ("delete", "/a/b"), ("put", "/a/b"), ("delete", "/a/c")]
             .enumerated().map { number, event in

@@ -298,7 +298,7 @@ UNDER_SYSTEMD = {
         "start a b c": Rule(after="holders progress"),
     }, follows=STANDBY.follows, before="""
         machine d 10.0.0.4
-        (cd ~/concord-admin && . ./admin.env &&
+        (cd ~/concord-admin && . ./admin.env && concord-deploy set CONCORD_ETCD=true && concord-deploy restart &&
             concord-deploy add --observer d=10.0.0.4 && concord-deploy install d && concord-deploy start d &&
             { holders work >"$MACHINES/holders.log" 2>&1 & } && holders progress) && power_cut a b c""",
         after="holders progress && holders judge"),

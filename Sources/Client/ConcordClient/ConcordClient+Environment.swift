@@ -6,6 +6,8 @@ extension ConcordClient {
     /// `CONCORD_ENDPOINTS` lists the members, separated by commas. Without it, the client uses the three ports of
     /// `concordd dev`. `CONCORD_TOKEN_FILE` or else `CONCORD_TOKEN`, and `CONCORD_CA_FILE`, `CONCORD_CERT_FILE` and
     /// `CONCORD_KEY_FILE` fill in what `options` leaves unset. An empty variable counts as unset.
+    ///
+    /// Under `concord lock`, the writes of every client carry the fencing token of that lock.
     /// - Throws: `invalidArgument` if a variable or option is invalid.
     public convenience init(
         environment: [String: String] = ProcessInfo.processInfo.environment, options: Options = Options()
@@ -28,7 +30,7 @@ extension ConcordClient {
             }
             endpoints.append(endpoint.description)
         }
-        try self.init(endpoints: endpoints, options: options)
+        try self.init(endpoints: endpoints, options: options, variables: variables)
     }
 }
 

@@ -78,7 +78,7 @@ extension ConcordClient {
         var request = TransportRequest(method: method, target: target.text, body: body)
         if body != nil { request.headers.append((name: "Content-Type", value: contentType)) }
         if let header = try condition.header { request.headers.append(header) }
-        if let header = fencingHeader { request.headers.append(header) }
+        fence(&request)
         let reply = try await executor.run(RequestExecutor.Call(request: request, isWrite: true, lease: lease))
         do throws(ConcordError) {
             return try WriteResult(reply)

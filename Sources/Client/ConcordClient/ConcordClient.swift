@@ -15,11 +15,16 @@ public final class ConcordClient: Sendable {
     let executor: RequestExecutor
     let leases: LeasePool
     let tokens: TokenTransport
+    let inherited: InheritedLocks
 
     /// Creates a client that tries the members at `endpoints` in order.
     /// - Parameter endpoints: URLs of the form `http[s]://HOST:PORT`. One is enough, but failover needs several.
     /// - Throws: `invalidArgument` if an endpoint or option is invalid.
     public convenience init(endpoints: [String], options: Options = Options()) throws(ConcordError) {
+        try self.init(endpoints: endpoints, options: options, variables: ProcessInfo.processInfo.environment)
+    }
+
+    convenience init(endpoints: [String], options: Options, variables: [String: String]) throws(ConcordError) {
         let parsed = try ConcordClient.parse(endpoints)
         var waiting = try options.checked()
         waiting.connectionsPerEndpoint = max(
@@ -27,7 +32,7 @@ public final class ConcordClient: Sendable {
         let transport = SplitTransport(
             prompt: try ConcordClient.defaultTransport(for: parsed, options: options),
             waiting: try ConcordClient.defaultTransport(for: parsed, options: waiting))
-        try self.init(parsed, transport: transport, options: options, environment: .system)
+        try self.init(parsed, transport: transport, options: options, environment: .system, variables: variables)
     }
 
     /// Creates a client that tries the members at `endpoints` in order.
@@ -42,21 +47,25 @@ public final class ConcordClient: Sendable {
         endpoints: [String], transport: any ConcordTransport, options: Options = Options()
     ) throws(ConcordError) {
         try self.init(
-            try ConcordClient.parse(endpoints), transport: transport, options: options, environment: .system)
+            try ConcordClient.parse(endpoints), transport: transport, options: options, environment: .system,
+            variables: ProcessInfo.processInfo.environment)
     }
 
     package convenience init(
-        endpoints: [String], transport: any ConcordTransport, options: Options, environment: ClientEnvironment
+        endpoints: [String], transport: any ConcordTransport, options: Options, environment: ClientEnvironment,
+        variables: [String: String] = [:]
     ) throws(ConcordError) {
         try self.init(
-            try ConcordClient.parse(endpoints), transport: transport, options: options, environment: environment)
+            try ConcordClient.parse(endpoints), transport: transport, options: options, environment: environment,
+            variables: variables)
     }
 
     private init(
         _ endpoints: [ConcordEndpoint], transport: any ConcordTransport, options: Options,
-        environment: ClientEnvironment
+        environment: ClientEnvironment, variables: [String: String]
     ) throws(ConcordError) {
         self.endpoints = endpoints
+        self.inherited = try InheritedLocks(variables, for: endpoints, usesTLS: options.tls != TLSOptions())
         self.tokens = try TokenTransport(transport, token: options.token, file: options.tokenFile)
         self.executor = RequestExecutor(
             ring: EndpointRing(endpoints), transport: tokens, session: ClientSession(environment: environment),

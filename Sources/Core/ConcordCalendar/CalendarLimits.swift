@@ -8,6 +8,8 @@ package enum CalendarLimits {
     package static let zoneNameBytesMax = 64
     /// The largest file in the database has 4 KiB.
     package static let zoneFileBytesMax = 64 << 10
+    /// The summary of the database, `tzdata.zi`, has about 110 KiB.
+    static let summaryBytesMax = 512 << 10
     /// A search visits each month at most a few times, so these years bound its work.
     package static let years = 1970...2399
     /// Zones range from 12 hours behind UTC to 14 ahead.

@@ -34,6 +34,7 @@ static int stop_signal, is_terminated;
 static int group_signal;
 // How the command has ended. Its descendants may still be running.
 static struct report ending = {.kind = STARTED};
+static int awaits_descendants, lingers;
 
 static void add(struct words *words, const char *word) {
     char **list = realloc(words->list, (words->count + 2) * sizeof *list);
@@ -173,6 +174,14 @@ void concord_command_limit(int64_t milliseconds) {
     if (kill_time <= now) concord_command_send(SIGKILL);
 }
 
+// Makes sure that all descendants have been asked to stop. Many programs abort their shutdown on a second signal.
+static void stop_rest(void) {
+    if (is_terminated) return;
+    if (stop_signal) concord_terminate_rest(guard, command, stop_signal, 0);
+    // To many programs, SIGHUP means "reload".
+    else concord_terminate_rest(guard, command, group_signal == SIGHUP ? 0 : group_signal, command);
+}
+
 void concord_command_send(int number) {
     if (guard <= 0) return;
     int stops = number == SIGTERM || number == SIGINT || number == SIGQUIT || number == SIGKILL;
@@ -181,7 +190,14 @@ void concord_command_send(int number) {
     if (number == SIGTERM || number == SIGKILL) is_terminated = 1;
     if (stops || number == SIGCONT) concord_signal_descendants(guard, command, number);
     else if (ending.kind == STARTED) kill(-command, number);
+    if (lingers && (stop_signal || group_signal)) {
+        lingers = 0;
+        stop_rest();
+    }
 }
+
+void concord_command_await_descendants(void) { awaits_descendants = 1; }
+int concord_command_lingers(void) { return lingers; }
 
 int concord_command_had_terminal(void) { return had_terminal; }
 
@@ -212,15 +228,7 @@ static void reap_orphans(void) {
     }
 }
 
-// Makes sure that all descendants have been asked to stop. Many programs abort their shutdown on a second signal.
-static void stop_rest(void) {
-    if (is_terminated) return;
-    if (stop_signal) concord_terminate_rest(guard, command, stop_signal, 0);
-    // To many programs, SIGHUP means "reload".
-    else concord_terminate_rest(guard, command, group_signal == SIGHUP ? 0 : group_signal, command);
-}
-
-// Returns whether the job is over: all descendants have ended, or the command has exited of its own accord.
+// Returns whether the job is over: all descendants have ended, or those that remain are not awaited.
 static int take(struct report report) {
     if (report.kind == ALL_ENDED) return 1;
     if (report.kind == STOPPED) {
@@ -231,9 +239,9 @@ static int take(struct report report) {
     take_terminal();
     int witnessed = concord_witness_finish();
     if (witnessed) group_signal = witnessed;
-    if (report.kind == EXITED && !stop_signal && !group_signal) return 1;
-    stop_rest();
-    return 0;
+    lingers = report.kind == EXITED && !stop_signal && !group_signal;
+    if (!lingers) stop_rest();
+    return lingers && !awaits_descendants;
 }
 
 int concord_command_poll(int *code) {
@@ -243,11 +251,13 @@ int concord_command_poll(int *code) {
     while ((count = read(reports, &report, sizeof report)) == sizeof report && !take(report)) {}
     if (count < 0) return 0;
     if (count == 0) {
+        if (lingers) ending.kind = STARTED;
         end_orphans();
         take_terminal();
         if (ending.kind == STARTED) ending = (struct report){.kind = KILLED, .value = SIGKILL};
     }
     dismiss_guard();
+    lingers = 0;
     *code = ending.value;
     return ending.kind == EXITED ? 1 : 2;
 }

@@ -124,7 +124,9 @@ package struct Tool: Sendable {
         self.transport = ToolTransport(
             authenticated,
             tokens: locks.tokens(adding: parsed[ToolDeclaration.fencingTokens] ?? []), cluster: locks.cluster)
-        client = try ConcordClient(endpoints: endpoints, transport: self.transport, options: options)
+        // The transport sends the inherited tokens, so the client must not.
+        client = try ConcordClient(
+            endpoints: endpoints, transport: self.transport, options: options, environment: .system)
         self.parsed = parsed
         self.console = console
         self.environment = environment

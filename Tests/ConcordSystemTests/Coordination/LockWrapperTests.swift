@@ -236,10 +236,10 @@ import Testing
         #expect(holder.exitCode() == 0)
     }
 
-    @Test func `the lock is released when the command exits, even if it started a daemon`() throws {
+    @Test func `a flag releases the lock when the command exits, even if it started a daemon`() throws {
         let run = try scripts.run(
             """
-            concord lock /x -- sh -c '
+            concord lock --leave-daemons /x -- sh -c '
             setsid sh -c "echo \\$\\$ >daemon; touch up; exec sleep 100" & while [ ! -e up ]; do sleep 0.1; done'
             concord lock --wait 0s /x -- true
             """)

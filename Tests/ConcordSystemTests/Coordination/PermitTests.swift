@@ -20,21 +20,15 @@ import Testing
         }
     }
 
-    @Test func `callers with different limits can together hold up to the larger limit`() async throws {
+    @Test func `the limit of each holder holds against callers with a larger one`() async throws {
         let client = client
-        try await client.withPermit("/jobs", limit: 3) { _ in
+        try await client.withPermit("/jobs", limit: 5) { _ in
+            #expect(try await isRefused(limit: 1))
             try await client.withPermit("/jobs", limit: 3) { _ in
-                #expect(try await !isRefused(limit: 3))
-                try await client.withPermit("/jobs", limit: 3) { _ in
-                    #expect(try await isRefused(limit: 3))
-                    try await client.withPermit("/jobs", limit: 5) { _ in
-                        try await client.withPermit("/jobs", limit: 5) { _ in
-                            let isFull = try await isRefused(limit: 5)
-                            #expect(isFull)
-                        }
-                        #expect(try await !isRefused(limit: 5))
-                        #expect(try await isRefused(limit: 3))
-                    }
+                #expect(try await !isRefused(limit: 5))
+                try await client.withPermit("/jobs", limit: 5) { _ in
+                    let isFull = try await isRefused(limit: 5)
+                    #expect(isFull)
                 }
             }
         }

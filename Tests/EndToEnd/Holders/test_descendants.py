@@ -1,8 +1,8 @@
-"""Whatever a command starts ends before the next holder begins, unless the command exits by itself."""
+"""Whatever a command starts ends before the next holder begins, unless it may leave daemons."""
 import os
 import time
 from pathlib import Path
-from signal import SIGCONT, SIGINT, SIGKILL, SIGQUIT, SIGSTOP, SIGTERM
+from signal import SIGCONT, SIGHUP, SIGINT, SIGKILL, SIGQUIT, SIGSTOP, SIGTERM
 
 from cluster import Link
 from launcher import until
@@ -151,11 +151,27 @@ class Stopping(Case):
         self.assert_starts_alone(successor)
 
     @each(KINDS)
-    def test_a_command_that_exits_releases_at_once_and_leaves_its_daemons(self, kind):
+    def test_a_command_that_fails_frees_nothing_while_its_children_work(self, kind):
+        job = Job('step')
+        holder, successor = self.begin(kind, job, ['sh', '-ec', f'{job.line} & false; wait'])
+        self.check_waits_for(kind, holder, [job], successor)
+        self.assertEqual((holder.wait(), job.signals), (1, []))
+
+    def test_a_hangup_ends_the_children_of_a_command_that_has_exited(self):
+        job, command = Job('step', holder='command'), Job('command')
+        holder = self.hold('lock', command, command=['sh', '-c', f'{job.line} & exec {command.line}'], ttl=LONG_TTL)
+        job.started()
+        command.finish()
+        throughout(1, holder.is_running, 'concord waits')
+        holder.signal(SIGHUP)
+        self.assertEqual((holder.wait(), job.signals), (0, [SIGTERM]))
+
+    @each(KINDS)
+    def test_with_a_flag_a_command_that_exits_releases_at_once_and_leaves_its_daemons(self, kind):
         daemons = [Job('grouped'), Job('detached')]
         command = Job('command')
         script = f'{daemons[0].line} & (setsid {daemons[1].line} &); exec {command.line}'
-        holder = self.hold(kind, command, command=['sh', '-c', script], ttl=LONG_TTL)
+        holder = self.hold(kind, command, '--leave-daemons', command=['sh', '-c', script], ttl=LONG_TTL)
         for daemon in daemons:
             daemon.started()
         command.finish()

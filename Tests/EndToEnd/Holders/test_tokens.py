@@ -73,8 +73,19 @@ class Tokens(Case):
         self.assertIn('unauthenticated', holder.err)
         self.assertNotIn(self.token, holder.err)
         if kind != 'register':
+            until(lambda: not job.is_running(), 'the job ends')
+        if kind not in ('register', 'elect'):
             self.assertEqual(holder.wait(), 125)
-            self.assertFalse(job.is_running())
+
+    @each(('register', 'elect'))
+    def test_what_has_worked_outlasts_a_token_that_comes_late(self, kind):
+        Path('token').write_text(self.token)
+        holder = self.hold(kind, Job('work'), '--token-file', 'token')
+        self.admin('token', 'rotate', 'worker', '--overlap', '0s', '--out', 'next')
+        until(lambda: not self.claims(kind), 'the lease ends')
+        self.assertTrue(holder.is_running(), holder.err)
+        Path('next').replace('token')
+        until(lambda: self.claims(kind), 'concord holds again')
 
     def test_a_token_without_rights_cannot_evict(self):
         lease = self.member.take('/x')

@@ -76,16 +76,19 @@ extension ConcordClient {
         let target = try RequestTarget("/v1/guards", path: path).text
         var request = TransportRequest(method: method, target: target)
         if let body { request = .json(method, target, body) }
-        if let header = fencingHeader { request.headers.append(header) }
+        fence(&request)
         return try await executor.run(
             RequestExecutor.Call(request: request, isWrite: true))
     }
 
-    /// The header with the fencing tokens of all locks that the current task holds in this cluster.
-    var fencingHeader: (name: String, value: String)? {
-        let tokens = LeaseScope.locks(in: endpoints).compactMap { lock in
+    /// Adds the fencing tokens of all locks that the current task and an enclosing command hold in this cluster.
+    func fence(_ request: inout TransportRequest) {
+        let own = LeaseScope.locks(in: endpoints).compactMap { lock in
             (try? NodePath(lock.path)).map { FencingTokenText(token: UInt64(lock.token.rawValue), lock: $0) }
         }
-        return tokens.isEmpty ? nil : (FencingTokenText.headerName, FencingTokenText.header(tokens))
+        let tokens = own + inherited.tokens
+        guard !tokens.isEmpty else { return }
+        request.headers.append((FencingTokenText.headerName, FencingTokenText.header(tokens)))
+        request = request.meant(for: inherited.cluster)
     }
 }

@@ -1,3 +1,5 @@
+import ConcordAPI
+
 extension ConcordClient {
     /// Runs `body` under its own lease. If renewals fail, `body` is cancelled while a fifth of the TTL still remains.
     ///
@@ -79,7 +81,8 @@ extension ConcordClient {
 
     func checkMayClaim(_ path: String) throws(ConcordError) {
         _ = try RequestTarget("/v1/locks", path: path)
-        guard !LeaseScope.locks(in: endpoints).contains(where: { $0.path == path }) else {
+        let held = LeaseScope.locks(in: endpoints).map(\.path) + inherited.tokens.map(\.lock.text)
+        guard !held.contains(path) else {
             throw ConcordError(
                 .invalidArgument, detail: "this task already holds the lock \(path) and would deadlock",
                 path: path)

@@ -6,8 +6,9 @@ public final class ConcordLease: Sendable {
     /// The lease id, 16 hex digits.
     public let id: String
     let kept: KeptLease
-    private let client: ConcordClient
+    let client: ConcordClient
     private let isClosed = Atomic<Bool>(false)
+    private let wasHeldToEnd = Atomic<Bool>(false)
 
     init(_ kept: KeptLease, client: ConcordClient) {
         self.id = kept.id
@@ -104,11 +105,18 @@ public final class ConcordLease: Sendable {
         isClosed.load(ordering: .acquiring) || kept.isLost
     }
 
+    /// Whether the scope has ended without a loss.
+    var isReleased: Bool {
+        get { wasHeldToEnd.load(ordering: .acquiring) }
+        set { wasHeldToEnd.store(newValue, ordering: .releasing) }
+    }
+
     /// Detaches the lease from this scope. Another scope may reuse the underlying lease.
     /// - Returns: whether the lease was lost.
     func close() -> Bool {
         kept.removeHandlers()
         let isLost = kept.isLost
+        isReleased = !isLost
         isClosed.store(true, ordering: .releasing)
         return isLost
     }
@@ -148,14 +156,4 @@ extension FencingToken: LosslessStringConvertible {
 extension ConcordLease: CustomStringConvertible {
     /// The id.
     public var description: String { id }
-}
-
-/// A lock held by the current scope.
-public struct ConcordLock: Sendable {
-    /// The lock's path.
-    public let path: String
-    /// The fencing token to pass to the resource that the lock protects.
-    public let token: FencingToken
-    /// The lease that holds the lock. The lock is guaranteed to be held while this lease is valid.
-    public let lease: ConcordLease
 }

@@ -7,9 +7,13 @@ struct LeaseScope: Sendable {
     let lock: ConcordLock?
     /// The endpoints of the cluster that granted the lease.
     let endpoints: [ConcordEndpoint]
+    /// Whether the call has named the lock, and so must not go on without it.
+    var isExplicit = false
 
-    /// The scopes enclosing the current task, outermost first.
-    @TaskLocal static var current: [LeaseScope] = []
+    @TaskLocal fileprivate static var entered: [LeaseScope] = []
+
+    /// The scopes enclosing the current task, outermost first. A task that outlives one is free of it, unless it was lost.
+    static var current: [LeaseScope] { entered.filter { $0.isExplicit || !$0.lease.isReleased } }
 
     /// Throws `leaseExpired` unless the leases of all enclosing scopes are known to be alive.
     /// - Parameter afterWrite: a write may have taken effect, so the error must report an unknown outcome.
@@ -42,7 +46,7 @@ extension LeaseScope {
             let task = Task {
                 // The task inherits the actor's isolation only if it captures `isolation`.
                 defer { _ = isolation }
-                return try await LeaseScope.$current.withValue(LeaseScope.current + [self]) {
+                return try await LeaseScope.$entered.withValue(LeaseScope.current + [self]) {
                     TransferBox(try await body())
                 }
             }
@@ -55,6 +59,7 @@ extension LeaseScope {
             let isLost = lease.close()
             let lateCause = await release()
             if let lateCause {
+                lease.isReleased = false
                 if lease.lossCause == nil { lease.kept.reportLoss(of: lock?.path, because: lateCause) }
                 lease.kept.lose(because: lateCause)
             }
@@ -69,6 +74,21 @@ extension LeaseScope {
         // The process may have been paused during the release.
         if let outer = LeaseScope.current.first(where: \.lease.hasEnded) { throw outer.lease.expired(.returned) }
         return handover.take()
+    }
+}
+
+extension ConcordLock {
+    /// Runs a call within the scope of this lock, from whichever task.
+    func fencing<Value: Sendable>(_ call: (ConcordClient) async throws(ConcordError) -> Value)
+        async throws(ConcordError) -> Value
+    {
+        try lease.requireValid()
+        let scope = LeaseScope(lease: lease, lock: self, endpoints: lease.client.endpoints, isExplicit: true)
+        let result = await LeaseScope.$entered.withValue(LeaseScope.current.filter { $0.lease !== lease } + [scope]) {
+            () async -> Result<Value, ConcordError> in
+            do throws(ConcordError) { return .success(try await call(lease.client)) } catch { return .failure(error) }
+        }
+        return try result.get()
     }
 }
 
@@ -94,6 +114,6 @@ final class TransferBox<Value>: Sendable {
 extension ConcordClient {
     /// Runs `body` as if no scope enclosed the current task, so that the tasks it starts inherit no lease.
     package static func outsideScopes<Value>(_ body: () -> Value) -> Value {
-        LeaseScope.$current.withValue([], operation: body)
+        LeaseScope.$entered.withValue([], operation: body)
     }
 }

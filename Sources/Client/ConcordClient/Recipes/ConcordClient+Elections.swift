@@ -23,6 +23,7 @@ extension ConcordClient {
         _ = try RequestTarget("/v1/locks", path: election)
         // Wrong endpoints fail here, instead of looking like an outage for ever. The first campaign reuses the lease.
         leases.giveBack(try await leases.take(ttl))
+        var hasLed = false
         while true {
             var term: ConcordLock?
             var hasFinished = false
@@ -35,10 +36,20 @@ extension ConcordClient {
                 }
             } catch let error as ConcordError {
                 let isLoss = error.code == .leaseExpired && term?.lease.kept.isLost == true && !hasFinished
-                guard isLoss || term == nil && error.isTransient else { throw error }
+                guard isLoss || term == nil && error.mayPassInCampaign(hasLed: hasLed) else { throw error }
+                hasLed = hasLed || isLoss
+                if error.isRefusal {
+                    let member = executor.ring[executor.ring.first]
+                    executor.events.retrying("the campaign for \(election)", at: member, after: error.description)
+                }
                 try LeaseScope.requireValid()
                 try await backOff()
             }
         }
     }
+}
+
+extension ConcordError {
+    /// Whether a candidate that has had a lease tries again. Only a term shows that it has had the right to the lock.
+    package func mayPassInCampaign(hasLed: Bool) -> Bool { isTransient || isRefusal && (hasLed || code != .forbidden) }
 }

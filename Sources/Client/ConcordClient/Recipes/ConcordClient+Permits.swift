@@ -2,8 +2,8 @@ extension ConcordClient {
     /// Acquires a permit of a FIFO counting semaphore and runs `body`. `body` is cancelled before its permit can
     /// expire, and at the next renewal if somebody deletes its node.
     ///
-    /// Each caller applies its own `limit`. If callers disagree, as during a rolling update, the highest limit bounds
-    /// the number of holders. The rules of `withLease` also apply.
+    /// If callers disagree on `limit`, as during a rolling update, that of each holder holds for as long as it has its
+    /// permit. The rules of `withLease` also apply.
     /// - Parameters:
     ///   - semaphore: the path of a node dedicated to this semaphore. It is created if missing, and never deleted.
     ///   - limit: the number of permits, from 1 to 1,000.
@@ -22,19 +22,26 @@ extension ConcordClient {
             waiting: { try await waitForPermit(semaphore, limit, $0, until: $1) }, body)
     }
 
-    /// Joins the queue with an ephemeral sequential node and waits until that node is among the `limit` oldest.
+    /// Joins the queue with an ephemeral sequential node and waits until its place is within its own limit, and within
+    /// those of the nodes before it. Each node has its limit as its value.
     private func waitForPermit(
         _ semaphore: String, _ limit: Int, _ lease: ConcordLease, until deadline: Duration?
     ) async throws -> ConcordLease {
-        let place = try await lease.join(semaphore, prefix: "permit-")
+        let place = try await lease.join(semaphore, prefix: "permit-", ConcordValue("\(limit)"))
         while true {
-            let holders = try await retrying(until: deadline) { try await oldestChildren(of: semaphore, count: limit) }
+            let holders = try await retrying(until: deadline) {
+                try await oldestChildren(of: semaphore, count: limit, values: true)
+            }
             // The deadline only limits waiting: a free permit is taken even if joining the queue used up the time.
-            if holders.nodes.contains(where: { $0.createRevision == place.createRevision }) {
+            let position = holders.nodes.firstIndex { $0.createRevision == place.createRevision }
+            let limits = holders.nodes.prefix(position ?? 0).compactMap { node in
+                node.value.flatMap { Int(String(decoding: $0.bytes, as: UTF8.self)) }
+            }
+            if let position, limits.allSatisfy({ position < $0 }) {
                 lease.depend(on: place)
                 return lease
             }
-            guard holders.nodes.count == limit else { throw ConcordError.placeDeleted(place) }
+            guard position != nil || holders.nodes.count == limit else { throw ConcordError.placeDeleted(place) }
             guard try await waitForChange(of: semaphore, .children, after: holders.revision, until: deadline) else {
                 throw ConcordError(.lockTimeout, detail: "no permit of \(semaphore) was free in time", path: semaphore)
             }

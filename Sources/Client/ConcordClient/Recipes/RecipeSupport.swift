@@ -147,6 +147,12 @@ extension ConcordError {
             || [502, 503, 504].contains(status)
     }
 
+    /// Whether a member has refused the credentials, or something else has answered in its place. At a first call that is
+    /// a mistake. What has worked before keeps trying, since a new token or a repaired proxy may be on its way.
+    package var isRefusal: Bool {
+        [.unauthenticated, .forbidden, .invalidReply].contains(code) || code.rawValue.hasPrefix("http_")
+    }
+
     /// Whether the cluster was unavailable.
     var isOutage: Bool { isTransient && code != .leaseExpired }
 

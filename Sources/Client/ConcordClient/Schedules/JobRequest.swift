@@ -57,6 +57,7 @@ package struct RunSequence {
     private let job: JobRequest
     /// The occurrence of this caller's latest run, which it does not try again.
     private var latest: Int64?
+    private var hasBeenAnswered = false
 
     package init(_ client: ConcordClient, _ job: JobRequest) {
         self.client = client
@@ -72,6 +73,7 @@ package struct RunSequence {
             var pause = ClientLimits.calendarErrorPause
             do throws(ConcordError) {
                 let (run, answer) = try await job.ask(client, after: latest)
+                hasBeenAnswered = true
                 if let run {
                     latest = answer?.periodStartMilliseconds
                     return run
@@ -83,7 +85,8 @@ package struct RunSequence {
                     pause = .seconds(1)
                 }
             } catch {
-                guard error.isTransient || error.isLackOfRoom || error.code == .conflict else { throw error }
+                let mayPass = error.isTransient || error.isLackOfRoom || error.code == .conflict
+                guard mayPass || hasBeenAnswered && error.isRefusal else { throw error }
                 try LeaseScope.requireValid()
                 onError(error)
             }

@@ -26,6 +26,7 @@ final class Registrar: Sendable {
         var isDraining: Bool { drain != nil }
         /// Whether `notify` has been told of an obstacle, and not yet of its end.
         var isObstructed = false
+        var wasRegistered = false
         /// The status of each local check in its latest event.
         var checkStatuses: [String: HealthStatus] = [:]
     }
@@ -108,6 +109,7 @@ final class Registrar: Sendable {
             .leaseExpired, .leaseNotFound, .timeout, .unreachable, .noLeader, .overloaded, .noSpace,
         ]
         return transient.contains(error.code) || (error.status ?? 0) >= 500 && error.status != 501
+            || error.isRefusal && state.withLock { $0.wasRegistered }
     }
 
     private func waitUntilListening() async {
@@ -184,6 +186,7 @@ final class Registrar: Sendable {
         }
         if wasDrained { return }
         var known = try await register(lease)
+        state.withLock { $0.wasRegistered = true }
         endLapsed()
         var reported: [String: HealthStatus] = [:]
         while !Task.isCancelled {

@@ -81,7 +81,7 @@ extension ConcordClient {
 
     private func changeTopic(_ request: TransportRequest) async throws(ConcordError) -> TransportReply {
         var request = request
-        if let header = fencingHeader { request.headers.append(header) }
+        fence(&request)
         return try await executor.run(
             RequestExecutor.Call(request: request, isWrite: true))
     }

@@ -32,7 +32,10 @@ struct MessageSource: ElementSource {
                 interruption = try reason(result)
                 if interruption.code == .otherCluster { try await changeCluster() }
             case .line(let line):
-                switch try TopicLine(line) {
+                // A page of a proxy is not a message.
+                switch hasBegun
+                    ? (try? TopicLine(line)) ?? .end(reason: "a line cannot be decoded") : try TopicLine(line)
+                {
                 case .message(let offset, let revision, let value):
                     advance(to: offset &+ 1)
                     return TopicMessage(offset: offset, revision: revision, value: ConcordValue(value))
@@ -72,7 +75,7 @@ struct MessageSource: ElementSource {
             let request = TransportRequest(method: "GET", target: target.text)
             reply = try await executor.run(RequestExecutor.Call(request: request, isWrite: false))
         } catch {
-            guard error.isOutage else { throw error }
+            guard error.isOutage || error.isRefusal else { throw error }
             return
         }
         let entry = try reply.decode(TopicListDocument.self).topics.first { $0.name == topic }
@@ -109,8 +112,8 @@ struct MessageSource: ElementSource {
             return ConcordError(.timeout, detail: "a member ended the stream")
         case .success(let reply):
             let problem = ReplyProblem(reply, isRead: true)
-            // A 404 comes from a build without topics, during a rolling upgrade.
-            guard problem.mayBeRetried || [.notFound, .otherCluster].contains(problem.error.code) else {
+            guard problem.mayBeRetried || problem.error.code == .otherCluster || hasBegun && problem.error.isRefusal
+            else {
                 throw problem.error
             }
             return problem.error

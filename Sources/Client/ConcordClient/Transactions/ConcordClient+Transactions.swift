@@ -41,7 +41,7 @@ extension ConcordClient {
             throw ConcordError(.tooLarge, detail: "a transaction has at most \(ParsedTransaction.bytesMax) bytes")
         }
         var request = TransportRequest.json("POST", "/v1/txn", json)
-        if let header = fencingHeader { request.headers.append(header) }
+        fence(&request)
         let reply = try await executor.run(RequestExecutor.Call(request: request, isWrite: true, lease: lease?.kept))
         let document = try reply.decodeAfterWrite(TransactionDocument.self)
         let result = TransactionResult(

@@ -87,9 +87,16 @@ struct LatestSource<Element: Equatable & Sendable>: ElementSource {
             return nil
         }
         if reply.status == 200 {
+            let element: Element
+            do throws(ConcordError) {
+                element = try decode(reply)
+            } catch {
+                guard error.isRefusal else { throw error }
+                try await executor.pause(&pace, retrying: "a long poll", after: error.description)
+                return nil
+            }
             noteSuccess()
             cluster = reply.cluster ?? cluster
-            let element = try decode(reply)
             known = reply.position.revision
             return element
         }
@@ -104,7 +111,7 @@ struct LatestSource<Element: Equatable & Sendable>: ElementSource {
             known = nil
             return nil
         }
-        guard problem.mayBeRetried else { throw problem.error }
+        guard problem.mayBeRetried || problem.error.isRefusal else { throw problem.error }
         try await executor.pause(
             &pace, retrying: "a long poll", after: problem.error.description, atLeast: problem.retryAfter)
         return nil

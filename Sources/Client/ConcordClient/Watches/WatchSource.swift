@@ -49,7 +49,10 @@ struct WatchSource: ElementSource {
             switch await stream.next() {
             case .line(let line):
                 guard let document = JSONDocument.decodeReply(WatchDocument.self, from: line) else {
-                    throw ConcordError(.invalidReply, detail: "cannot decode a watch message")
+                    let error = ConcordError(.invalidReply, detail: "cannot decode a watch message")
+                    guard hasBegun else { throw error }
+                    try await reconnect(after: error, start)
+                    continue
                 }
                 guard document.message != .noLeader else {
                     // This member may be partitioned from the leader, so try another.
@@ -123,7 +126,7 @@ struct WatchSource: ElementSource {
             if let known { self.known = max(known, revision) }
         case .end(let reason, let revision):
             stream = nil
-            // After `forbidden`, the next request either succeeds with a newer token or throws.
+            // After `forbidden`, a newer token may have the right.
             if reason == "stopping" || reason == "forbidden" {
                 if let known { self.known = max(known, revision) }
                 try await executor.pause(&pace, retrying: "the watch of \(path)", after: "the stream ended: \(reason)")
@@ -165,7 +168,7 @@ struct WatchSource: ElementSource {
             } else if problem.error.code == .otherCluster {
                 let detail = "the watch of \(path) has a gap: the cluster was rebuilt or restored"
                 try restartAfterGap(ConcordError(.compacted, detail: detail, path: path))
-            } else if !problem.mayBeRetried {
+            } else if !problem.mayBeRetried, !(hasBegun && problem.error.isRefusal) {
                 throw problem.error
             }
             return problem.error

@@ -52,9 +52,8 @@ final class SiteClients {
             agents.append(agent)
             read(through: agent)
         }
-        let ttl = 2000 + cluster.random.below(13_000)
         _ = library.run(until: 1000 * cluster.now) {
-            for process in library.processes { start(process, ttl: ttl) }
+            for process in library.processes { start(process, seed: cluster.random.next()) }
         }
         runLibrary()
         write()
@@ -91,7 +90,7 @@ final class SiteClients {
 
     // MARK: The library
 
-    private func start(_ process: VirtualProcess, ttl: UInt64) {
+    private func start(_ process: VirtualProcess, seed: UInt64) {
         let (clock, ledger, name) = (library.clock, ledger, process.name)
         let now: @Sendable () -> UInt64 = { UInt64(clock.now.offset / .milliseconds(1)) }
         process.start { client in
@@ -104,10 +103,14 @@ final class SiteClients {
             }
         }
         process.start { client in
+            var random = SeededRandom(seed: seed)
             while true {
+                // A lease that the backup lacks may be longer than all that it has.
+                let ttl: UInt64 = random.chance(percent: 25) ? 15_000 : 1000
+                let work = random.below(2 * ttl)
                 try? await client.withLock("/lock", ttl: .milliseconds(ttl), wait: .seconds(2)) { lock in
                     let began = now()
-                    try? await clock.sleep(for: .milliseconds(began * 7919 % (2 * ttl)))
+                    try? await clock.sleep(for: .milliseconds(work))
                     let tenure = TakeoverJudge.Tenure(token: UInt64(lock.token.rawValue), times: began..<now())
                     ledger.entries.withLock { $0.tenures.append(tenure) }
                 }

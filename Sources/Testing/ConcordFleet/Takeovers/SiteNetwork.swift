@@ -68,7 +68,6 @@ final class SiteNetwork {
         cluster.scripted.add(member.member)
         cluster.serve(member.member)
         member.start(now: cluster.now)
-        dial(from: member)
     }
 
     func stop(_ member: SiteMember) {

@@ -103,7 +103,8 @@ package final class Takeovers {
 
     private func live() throws {
         if chance(50) { try add("d", asObserver: true) }
-        for round in 0..<(chance(50) ? 2 : 1) {
+        let rounds = chance(50) ? 2 : 1
+        for round in 0..<rounds {
             try pass(1000 + cluster.random.below(2000))
             try takeBackup()
             try pass(cluster.random.below(3000))
@@ -111,9 +112,11 @@ package final class Takeovers {
             if chance(20) { try restoreTooEarly() }
             try takeOver()
             if round > 0 { judge.reach(.secondTakeover) }
-            if chance(30) { try disturb() }
+            // The first site may stay away until the second restore is over.
+            let isQuiet = round + 1 < rounds && chance(50)
+            if !isQuiet, chance(30) { try disturb() }
             try developSuccessor()
-            for _ in 0..<(3 + cluster.random.below(5)) { try disturb() }
+            for _ in 0..<(isQuiet ? 0 : 3 + cluster.random.below(5)) { try disturb() }
             try startSuccessor()
         }
         try heal()

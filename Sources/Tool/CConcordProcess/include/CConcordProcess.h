@@ -46,6 +46,10 @@ int concord_await_broken_output(int delay_ms);
 void concord_stop_like_terminal(void);
 // Terminates this process with `signal`. With `whole_job`, signals its entire process group, as a terminal would.
 void concord_die_of(int signal, int whole_job);
+// Makes the job last until all descendants have ended, even if the command exits of its own accord.
+void concord_command_await_descendants(void);
+// Whether the command has done so, and descendants remain that nobody has asked to stop.
+int concord_command_lingers(void);
 // Whether the child was in the terminal's foreground, and therefore the only recipient of terminal signals.
 int concord_command_had_terminal(void);
 

@@ -5,7 +5,7 @@ import Synchronization
 
 /// Runs the child command and forwards signals to it. A process may have only one instance.
 ///
-/// The child counts as running until its last descendant has ended, unless it exits of its own accord.
+/// The child counts as running until its last descendant has ended, unless it exits and may leave daemons.
 final class CommandProcess: Sendable {
     enum Ending: Sendable {
         case exited(code: Int32)
@@ -63,7 +63,8 @@ final class CommandProcess: Sendable {
     private let state = Mutex(State())
 
     /// Installs the process-wide signal handlers.
-    init() throws(ConcordError) {
+    init(leavesDaemons: Bool = true) throws(ConcordError) {
+        if !leavesDaemons { concord_command_await_descendants() }
         let result = concord_command_catch_signals()
         guard result == 0 else {
             throw ConcordError(
@@ -97,6 +98,9 @@ final class CommandProcess: Sendable {
 
     /// The signal that has asked the child to stop, if any.
     var stopSignal: Int32? { state.withLock { $0.stopSignal } }
+
+    /// Whether the child has exited of its own accord, and only its descendants keep the job running.
+    var lingers: Bool { state.withLock { _ in concord_command_lingers() != 0 } }
 
     var hasStarted: Bool { state.withLock { $0.isRunning || $0.ending != nil } }
 

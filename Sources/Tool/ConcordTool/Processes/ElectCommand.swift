@@ -39,7 +39,7 @@ extension ToolDeclaration {
                 "ttl", .duration(in: .seconds(1)...(.seconds(86_400))), default: "10s",
                 help: "How long a failover takes if the leader's machine crashes. It also limits how long the command "
                     + "keeps running during a cluster outage."),
-            maxTime, skipCode, showElection, followElection,
+            maxTime, leavesDaemons, skipCode, showElection, followElection,
         ],
         examples: [
             .init("elect /scheduler --as 10.0.0.7:80 -- ./scheduler", "Run one active scheduler, with standbys"),

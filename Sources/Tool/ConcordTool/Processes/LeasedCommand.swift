@@ -34,7 +34,7 @@ extension Tool {
             _ = fail("\(words[0]): \(CommandCalls.text(ofError: error))")
             return CommandProcess.Ending.notFound(error).code
         }
-        let process = try CommandProcess()
+        let process = try CommandProcess(leavesDaemons: parsed[ToolDeclaration.leavesDaemons])
         let work = Task { await hold(claim, node, words, process) }
         process.onSignal { _ in
             if process.interruption != nil { work.cancel() }
@@ -89,6 +89,7 @@ extension Tool {
             await announceWait(for: claim, path)
         }
         defer { notice.cancel() }
+        var (hasLed, isRefused) = (false, false)
         while true {
             var held: ConcordLease?
             do {
@@ -97,6 +98,8 @@ extension Tool {
                     try await attempt(claim, path, triesOnce: wait == .zero, left, process) { lease, locks in
                         notice.cancel()
                         held = lease
+                        hasLed = true
+                        isRefused = false
                         return try await supervise(words, process, lease, locks)
                     })
             } catch let error as ConcordError {
@@ -112,9 +115,13 @@ extension Tool {
                 }
                 // The library has tried for as long as the period allows, and may have used it up.
                 if case .run = claim { return .failure(error) }
-                guard error.isTransient, client.hasHadLease, process.interruption == nil,
-                    deadline.map({ clock.now < $0 }) ?? true
+                let mayPass =
+                    if case .leadership = claim { error.mayPassInCampaign(hasLed: hasLed) } else { error.isTransient }
+                guard mayPass, client.hasHadLease, process.interruption == nil, deadline.map({ clock.now < $0 }) ?? true
                 else { return .failure(error) }
+                if error.isRefusal, !exchange(&isRefused, with: true) {
+                    _ = fail("cannot campaign for \(path.text), and will keep trying: \(error)")
+                }
                 try? await Task.sleep(for: .milliseconds(500))
             } catch {
                 return .failure(ConcordError(.invalidArgument, detail: "\(error)"))
@@ -205,6 +212,8 @@ extension Tool {
             }
         }
         defer { timer?.cancel() }
+        let notice = Task { try await announceLingering(of: process) }
+        defer { notice.cancel() }
         let ending = await withTaskCancellationHandler {
             await process.waitForEnd()
         } onCancel: {
@@ -212,6 +221,14 @@ extension Tool {
         }
         if process.interruption != nil || launchError(about: ending, words[0]) != nil { try await lease.keep(for: nil) }
         return ending
+    }
+
+    /// A daemon would hold the lock for ever without a word. Cron mails the notice, so there it comes only after a while.
+    private func announceLingering(of process: CommandProcess) async throws {
+        let pause = Duration.seconds(console.errorIsTerminal ? 1 : 30)
+        repeat { try await Task.sleep(for: pause) } while !process.lingers
+        try await Task.sleep(for: pause)
+        note("the command has exited; waiting for the processes that it has started, unless you give --leave-daemons")
     }
 
     /// Tells who is in the way, as far as the cluster and the caller's rights reveal it within a moment.

@@ -21,6 +21,9 @@ extension ToolDeclaration {
         "max-time", .duration(in: .milliseconds(1)...(.seconds(365 * 86_400))),
         help: "Stop the command after it has run for this long, and exit with 123. SIGKILL follows SIGTERM after a "
             + "tenth of the TTL.")
+    static let leavesDaemons = Switch(
+        "leave-daemons", help: "End when the command exits, and let the processes that it has started run on unguarded."
+    )
     static let skipCode = Flag(
         "skip-code", .integer(in: 0...255, "CODE"), default: "124",
         help: "The exit code if the command does not run because others were in the way for all of --wait, or "
@@ -37,11 +40,11 @@ extension ToolDeclaration {
             descendants, and the lock is kept until they have ended. Under systemd, set KillMode=mixed to avoid \
             duplicates. If the lock is lost, all descendants get SIGTERM, and SIGKILL a tenth of the TTL later. A \
             command suspended with Ctrl-Z loses the lock after the TTL. If the command exits by itself, the lock is \
-            released at once, so run daemons in the foreground.
+            kept until the processes that it has started have ended too.
 
             The command receives the lock's path in CONCORD_LOCK, its fencing token in CONCORD_FENCING_TOKEN and the \
-            cluster's id in CONCORD_LOCK_CLUSTER. 'concord put' and 'concord rm' send them automatically. \
-            'concord locks' shows who holds a lock, and takes it away.
+            cluster's id in CONCORD_LOCK_CLUSTER. 'concord put', 'concord rm' and the libraries send them \
+            automatically. 'concord locks' shows who holds a lock, and takes it away.
 
             With --cron, the command starts at most once for each time of the schedule, on whichever machine asks \
             first, and receives that time in CONCORD_OCCURRENCE and, in UTC, in CONCORD_PERIOD. A call that is slightly \
@@ -53,7 +56,7 @@ extension ToolDeclaration {
         arguments: [lockPath, command],
         flags: [
             lockWait, ttl, cron, cronZone, late, repeats, oncePer, periodOffset, retry, namedTime, unscheduled, hold,
-            maxTime, skipCode,
+            maxTime, leavesDaemons, skipCode,
         ],
         examples: [
             .init("lock /deploy -- ./deploy.sh", "One deployment at a time"),

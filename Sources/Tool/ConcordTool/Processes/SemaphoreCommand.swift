@@ -7,8 +7,8 @@ extension ToolDeclaration {
     static let semaphore = CommandDeclaration(
         "semaphore", summary: "Runs a command while holding one of a limited number of permits.",
         discussion: """
-            Permits are granted in order of arrival. If callers pass different limits, each applies its own. If the \
-            permit is lost, the command and its descendants get SIGTERM, then SIGKILL. Signals work as in \
+            Permits are granted in order of arrival. If callers pass different limits, that of each holder holds. If \
+            the permit is lost, the command and its descendants get SIGTERM, then SIGKILL. Signals work as in \
             'concord lock'. To take a permit away, find its lease with 'concord lease list' and use \
             'concord lease evict'.
 
@@ -31,7 +31,7 @@ extension ToolDeclaration {
                 "ttl", .duration(in: .seconds(1)...(.seconds(86_400))), default: "10s",
                 help: "How long the permit stays taken if this machine crashes. It also limits how long the command "
                     + "survives a cluster outage."),
-            maxTime, skipCode,
+            maxTime, leavesDaemons, skipCode,
         ],
         examples: [
             .init("semaphore --limit 3 /exports -- ./export.sh", "At most three exports at once, across all hosts"),

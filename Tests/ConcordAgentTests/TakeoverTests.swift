@@ -5,7 +5,7 @@ import Testing
 @Suite struct TakeoverTests {
     @Test func `old members give way, and clients stay with the successor, in every case`() {
         var reached: Set<TakeoverCase> = []
-        for seed in UInt64(1)...6 {
+        for seed in UInt64(1)...30 where reached.count < TakeoverCase.allCases.count {
             let result = Takeovers.run(seed: seed)
             #expect(result.problem == nil)
             reached.formUnion(result.reached)

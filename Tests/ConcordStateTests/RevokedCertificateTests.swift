@@ -66,7 +66,7 @@ import Testing
         _ = machine.apply(Command(operation: .raiseFeatureLevel(7)))
         apply(.access(.revokeToken(id)), at: 100)
         bind()
-        _ = backup.keepRevocations(of: machine.access)
+        _ = backup.keepRevocations(of: machine)
         machine = try backup.reloaded()
         #expect(working == [false, false, level == 7])
     }

@@ -72,6 +72,7 @@ public final class ConcordClient: Sendable {
             options: try options.checked(), environment: environment, known: KnownCluster(),
             events: EventReporter(options.onEvent, members: endpoints, environment))
         self.leases = LeasePool(executor: executor, tokens: tokens)
+        shunAncestors(of: inherited.cluster)
     }
 
     /// Closes all connections. In-flight and later calls fail with `closed`. Leases are no longer renewed, so each
@@ -119,6 +120,8 @@ public final class ConcordClient: Sendable {
 extension ConcordClient {
     /// The id of the cluster that answered last.
     package var clusterID: String? { executor.known.id }
+
+    package func shunAncestors(of cluster: String?) { executor.known.shunAncestors(of: cluster) }
 
     /// The members that calls fail over to after `endpoints`.
     package var otherMembers: [ConcordEndpoint] {

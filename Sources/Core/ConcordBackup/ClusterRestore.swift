@@ -62,13 +62,15 @@ package struct ClusterRestore: Sendable {
         segmentBytes: Int = StorageLimits.segmentBytesDefault
     ) throws(ClusterRestoreError) -> BackupSummary {
         var state = state
+        // No build below that level can join a successor, and only there are the scheduled runs since the source lost.
+        if takesOver { _ = state.apply(Command(operation: .raiseFeatureLevel(ScheduleLimits.takeoversFeatureLevel))) }
         let isSuccessor = source.lineage.takeoverMilliseconds != nil
         let revision = try RestoredCounter.revision.start(
             above: max(state.revision.rawValue, reached.revision), isSuccessor: isSuccessor, raise: revisionRaise,
             wallMilliseconds: wallMilliseconds)
         // The state's epoch is the term of the last applied entry, so both are raised to the same value.
         let epoch = try RestoredCounter.epoch.start(
-            above: max(state.epoch.rawValue, position.term.rawValue, reached.epoch), isSuccessor: false,
+            above: max(state.epoch.rawValue, position.term.rawValue, reached.epoch), isSuccessor: isSuccessor,
             raise: epochRaise,
             wallMilliseconds: wallMilliseconds)
         let clock = max(position.clock, state.clock)

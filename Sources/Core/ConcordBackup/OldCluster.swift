@@ -18,14 +18,15 @@ package struct OldCluster: Sendable {
     private static let leaseWaitMillisecondsMax: UInt64 = 180_000
 
     /// - Parameters:
-    ///   - later: the members in data that is later than `state`.
+    ///   - later: the state of an old member that may know more than the source.
     ///   - recorded: what the source's own restore has left in its directory.
-    package init(_ id: ClusterID, _ state: StateMachine, later: [ClusterMember] = [], recorded: [String] = []) {
-        let members = later + state.members.members
+    package init(_ id: ClusterID, _ state: StateMachine, later: StateMachine? = nil, recorded: [String] = []) {
+        let states = [later, state].compactMap(\.self)
+        let members = states.flatMap(\.members.members)
         self.id = id
-        peerAddresses = AncestralAddresses(members.map(\.address) + state.members.ancestors.all + recorded)
+        peerAddresses = AncestralAddresses(members.map(\.address) + states.flatMap(\.members.ancestors.all) + recorded)
         clientURLs = Set(members.compactMap { $0.info?.clientURL }).sorted()
-        let ttls = state.leaseTTLs(from: LeaseID(0), limit: .max).lazy.map(\.ttlMilliseconds)
+        let ttls = states.flatMap { $0.leaseTTLs(from: LeaseID(0), limit: .max) }.map(\.ttlMilliseconds)
         let longest = ttls.filter { $0 <= Self.leaseWaitMillisecondsMax }.max() ?? 0
         leaseWaitMilliseconds = max(longest, Self.leaseWaitMillisecondsMin)
     }

@@ -162,6 +162,7 @@ package struct Replica: Sendable {
         case .peerConnected(let peer): connected(peer)
         case .peerMessage(let sender, let message): receive(message, from: sender)
         case .peerLost(let peer): raft?.leaderConnectionLost(peer)
+        case .ancestorsMet(let addresses): learn(ancestors: addresses)
         case .peerSending(let peer): raft?.receivingMessage(from: peer)
         case .peerBacklogs(let backlogs): pacer.backlogs = backlogs
         case .logDurable(let sequence): logDurable(sequence)

@@ -166,6 +166,8 @@ package enum ReplicaInput: Sendable {
     indirect case peerMessage(from: MemberID, PeerMessage)
     /// The peer's inbound connection closed, and a redial was refused or found that the peer had restarted.
     case peerLost(MemberID)
+    /// A member of a cluster from which this one has taken over has named these peer addresses.
+    case ancestorsMet([String])
     /// Bytes have arrived from the peer that complete no message yet.
     case peerSending(MemberID)
     /// All lanes that now wait for their links. It follows each change, before the next turn ends.

@@ -32,7 +32,7 @@ package struct ReplicaStart: Sendable {
     /// Whether a new member waits to be added to an existing cluster instead of forming one.
     package var joins: Bool
     package var joinsAsObserver = false
-    /// What the restore has left in this member's directory. The other members learn it from the log.
+    /// What the restore and old members have told this member. The others learn it from the log, when this one leads.
     package var ancestors = AncestralAddresses()
     /// The existing cluster this member must belong to. `nil` allows any cluster, including a newly formed one.
     package var clusterID: ClusterID?

@@ -15,7 +15,7 @@ package struct Membership: Equatable, Sendable {
     /// forgotten a vote or an acknowledgement (as in RethinkDB 2.2.3). Any member can therefore safely notify these ids
     /// of their removal.
     package private(set) var former: [UInt128] = []
-    /// The restored member reports them, so that every member dials them, and the next restore finds them.
+    /// A leader reports them, so that every member dials them, and the next restore finds them.
     package private(set) var ancestors = AncestralAddresses()
     private(set) var digest: UInt128 = 0
 

@@ -37,13 +37,14 @@ extension StateMachine {
         membership.resetForNewCluster(members)
     }
 
-    /// Repeats the revocations that a later state of the same cluster shows.
-    /// - Returns: the ids of the tokens that have lost anything.
-    package mutating func keepRevocations(of later: AccessTable) -> [[UInt8]] {
+    /// Repeats the revocations that another state of the same family shows, if it is a later one.
+    /// - Returns: the ids of the tokens that have lost anything, and `role:NAME` for each such role.
+    package mutating func keepRevocations(of later: StateMachine) -> [[UInt8]] {
+        guard later.revision > revision else { return [] }
         let before = access
-        let remembers = featureLevel >= AccessLimits.revokedCertificatesFeatureLevel
-        accessTable.keepRevocations(of: later, remembersCertificates: remembers)
+        accessTable.keepRevocations(of: later.access, clocks: (clock, later.clock), at: featureLevel)
         return before.tokenIDs.filter { before.token(named: $0) != access.token(named: $0) }
+            + before.roleNames.filter { before.role(named: $0) != access.role(named: $0) }.map { "role:".utf8 + $0 }
     }
 
     /// Refuses the tokens that have expired since the backup, and leaves the others only the time that they still have.

@@ -228,8 +228,7 @@ package enum Server {
         -> (Member, PeerCredentials)
     {
         var start = start
-        var file = TakeoverFile.read(in: configuration.dataDirectory, log: log)
-        start.ancestors = AncestralAddresses(file?.addresses ?? [])
+        start.ancestors = AncestralAddresses((try? TakeoverFile(in: configuration.dataDirectory))?.addresses ?? [])
         start.clusterID = configuration.clusterID
         start.snapshots = configuration.snapshots
         start.raft = configuration.raft
@@ -244,7 +243,7 @@ package enum Server {
         var credentials = PeerCredentials(
             identity: member.withReplica { $0.identity }, secret: configuration.secret,
             previousSecret: configuration.previousSecret, expectedCluster: configuration.clusterID)
-        file?.prepare(&credentials, in: configuration.dataDirectory, log: log)
+        TakeoverFile.update(in: configuration.dataDirectory, log: log) { credentials.prepareNotice(from: &$0.tags) }
         return (member, credentials)
     }
 

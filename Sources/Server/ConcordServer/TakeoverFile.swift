@@ -7,10 +7,10 @@ internal import ConcordModel
 
 /// The file `takeover`, with what a member of a successor needs to stop the old cluster. See docs/formats.md.
 struct TakeoverFile: Equatable {
-    /// The peer addresses of the old members. Only the member that was restored has them here.
+    /// The peer addresses of the old members. They come from the restore, or from old members that this one has met.
     var addresses: [String] = []
     /// The tags of a `TakeoverNotice`, for each secret with which this member has run.
-    private var tags: [[UInt8]] = []
+    var tags: [[UInt8]] = []
 
     private static let name = "takeover"
     private static let bytesMax = 64 << 10
@@ -50,22 +50,13 @@ struct TakeoverFile: Equatable {
         }
     }
 
-    /// A failure must not keep a successor from serving.
-    static func read(in directory: String, log: Logger) -> TakeoverFile? {
+    /// Stores the change, if there is one. A failure must not keep a successor from serving, so it is only logged.
+    static func update(in directory: String, log: Logger, _ change: (inout TakeoverFile) -> Void) {
         do throws(SystemError) {
-            return try TakeoverFile(in: directory)
-        } catch {
-            log.warning("takeover_file_failed", [("reason", "\(error)")])
-            return nil
-        }
-    }
-
-    /// Gives `credentials` the notices of earlier secrets, and stores those of the present ones.
-    mutating func prepare(_ credentials: inout PeerCredentials, in directory: String, log: Logger) {
-        let stored = tags
-        credentials.prepareNotice(from: &tags)
-        do throws(SystemError) {
-            if tags != stored { try write(in: directory) }
+            let stored = try TakeoverFile(in: directory)
+            var file = stored
+            change(&file)
+            if file != stored { try file.write(in: directory) }
         } catch {
             log.warning("takeover_file_failed", [("reason", "\(error)")])
         }

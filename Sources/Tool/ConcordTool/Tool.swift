@@ -127,6 +127,7 @@ package struct Tool: Sendable {
         // The transport sends the inherited tokens, so the client must not.
         client = try ConcordClient(
             endpoints: endpoints, transport: self.transport, options: options, environment: .system)
+        client.shunAncestors(of: locks.cluster)
         self.parsed = parsed
         self.console = console
         self.environment = environment

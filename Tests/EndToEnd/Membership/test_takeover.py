@@ -29,6 +29,8 @@ from launcher import (
 )
 
 SUPERSEDED = 69
+# An upgrade leaves this on each member until it is confirmed.
+CAPPED = ["--feature-level-max", "6"]
 
 
 def secret(name: str, flag: str = "--cluster-secret-file") -> list[str]:
@@ -143,6 +145,23 @@ def the_old_addresses_outlive_the_restored_member_and_a_second_restore() -> None
     stop_for_good([old[1].launch(), joiner.launch()], 10)
 
 
+def members_that_joined_after_the_backup_stop_too() -> None:
+    first = form_secure([Member("a", flags=secret("first"))])[0]
+    first.concord("snapshot", "save", "backup")
+    later = [Member(name, flags=[*secret("first"), "--join", first.url, "--join-token-file", "admin.token"])
+             for name in "bc"]
+    for member in later:
+        member.token = first.token
+        member.with_certificate().start()
+    kill([first, *later])
+    new = restored("d").start()
+    stop_for_good([first.launch()], 10)
+    new.stop()
+    start_all(later)
+    new.start()
+    stop_for_good(later)
+
+
 def running_members_stop_when_the_link_returns() -> None:
     old = old_cluster()
     kill(old)
@@ -180,6 +199,11 @@ def of_two_successors_the_later_wins() -> None:
     tokens.append(token(back))
     stop_for_good([second.launch()], 10)
     equal(sorted(set(tokens)), tokens, "the fencing tokens in their order")
+    epoch = int(back.ask("GET", "/v1/kv/site").headers["Concord-Epoch"])
+    back.stop()
+    time.sleep(3)
+    later = int(restored("f", source="b").start().ask("GET", "/v1/kv/site").headers["Concord-Epoch"])
+    check(epoch < later < epoch + 1000, f"the epoch {later} follows {epoch}, and a later restore would not reach it")
 
 
 def a_drill_or_a_stranger_stops_nobody() -> None:
@@ -194,6 +218,10 @@ def a_drill_or_a_stranger_stops_nobody() -> None:
           old[1].events("peer_refused", reason="wrong_secret"), "an old member meets both", 60)
     old[1].put("/site", "still old")
     check(drill.is_ready(), "the drill has stopped")
+    doctor = doctor_of([stranger])
+    until(lambda: "[old_member_runs]" in typed([stranger], "doctor").stdout, "the doctor names the old members")
+    with curing(doctor, "old_member_runs", "Stop it"):
+        kill(old[1:])
 
 
 def an_expired_token_returns_neither_by_a_restore_nor_by_an_outage() -> None:
@@ -217,7 +245,8 @@ def an_expired_token_returns_neither_by_a_restore_nor_by_an_outage() -> None:
 
 
 def a_scheduled_run_since_the_backup_is_repeated_only_by_a_retry() -> None:
-    old = old_cluster()
+    old = [Member("a", flags=secret("first") + CAPPED).with_certificate().start().require_tokens()]
+    old[0].concord("snapshot", "save", "backup")
     # The period began about an hour ago, and the occurrence a minute ago.
     then = time.gmtime(time.time() - 60)
     lines = [["/period", "--once-per", "1d", "--offset", f"{(int(time.time()) - 3600) % 86400}s"],
@@ -228,7 +257,9 @@ def a_scheduled_run_since_the_backup_is_repeated_only_by_a_retry() -> None:
 
     equal(calls(old), [0, 0], "the first calls")
     kill(old)
-    new = [restored("d").start().at_highest_level()]
+    new = [restored("d")]
+    new[0].flags += CAPPED
+    new[0].start()
     equal(calls(new), [124, 124], "the same calls after the takeover")
     equal(typed(new, "doctor").stdout.count("[schedule_failed]"), 2, "the lost runs that the doctor reports")
     equal(calls(new, "--retry") + calls(new, "--retry"), [0, 0, 124, 124], "the retries")
@@ -257,6 +288,32 @@ def a_restore_keeps_the_revocations_in_the_old_data() -> None:
     equal(statuses, [200, 401, 401, 403, 401, 401], "what the tokens get")
     new.stop()
     check("is of the cluster" in run(*restore_words(Member("e"), "--drill", "--old-data", "d"), code=78), "other data")
+
+
+def a_restore_keeps_the_expiries_rights_and_leases_in_the_old_data() -> None:
+    old = old_cluster()
+    old[0].concord("role", "set", "anonymous", "--allow", "kv:read:/")
+    old[0].concord("role", "set", "wide", "--allow", "kv:write:/")
+    names = {"ending": "admin", "overlapping": "admin", "narrowed": "wide"}
+    for name, role in names.items():
+        old[0].concord("token", "create", name, "--role", role, "--out", f"{name}.token")
+    old[0].concord("snapshot", "save", "later")
+    old[0].concord("role", "delete", "anonymous")
+    old[0].concord("role", "set", "wide", "--allow", "kv:read:/other/,locks:write:/")
+    old[0].concord("lease", "grant", "--ttl", "20s")
+    old[0].concord("token", "update", "ending", "--ttl", "5s")
+    old[0].concord("token", "rotate", "overlapping", "--overlap", "5s", "--out", "new.token")
+    time.sleep(1.5)
+    kill(old)
+    new = Member("d", flags=secret("first")).with_certificate()
+    report = run(*restore_words(new, "--take-over", "--old-data", "a", source="later"))
+    check("waiting 20s" in report and "role:anonymous role:wide" in report, report)
+    new.token = old[0].token
+    new.start().token = None
+    tokens = [Path(f"{name}.token").read_text().strip() for name in names]
+    headers = [{"Authorization": f"Bearer {one}"} for one in tokens] + [{}]
+    equal([new.ask("GET", "/v1/kv/site", headers=one).status for one in headers], [401, 401, 403, 401], "the statuses")
+    equal(new.ask("GET", "/v1/kv/other/key", headers=headers[2]).status, 404, "what the narrowed role still reads")
 
 
 def a_second_restore_of_a_backup_keeps_what_the_first_has_revoked_and_stops_it() -> None:
@@ -294,12 +351,13 @@ def clients_never_return_while_the_link_is_cut() -> None:
     # Without the old secret, the two sites never learn of each other.
     new.flags = secret("other")
     new.start().put("/site", "new")
-    agent = Member("agent")
+    agent, consul = Member("agent"), Member("consul")
+    consul.token = new.token
     agent.token = new.token
     agent.process = Process("agent", [
         PROGRAMS / "concordd", "agent", "--members", urls([*old, new]), "--name", "web", "--id", "web",
         "--address", agent.host, "--listen", f"{agent.host}:{agent.port}", "--tls-ca", "pki/ca.crt",
-        "--token-file", "admin.token", "--consul-listen", "off", "--dns-listen", "off"])
+        "--token-file", "admin.token", "--consul-listen", f"{consul.host}:{consul.port}", "--dns-listen", "off"])
     settings = ENVIRONMENT | client_settings([*old, new]) | {"PYTHONPATH": str(ROOT / "Sources/Client/python/src")}
     library = Process("library", [sys.executable, "-B", "-c", CLIENT], settings)
     watch = Process("watch", [PROGRAMS / "concord", "watch", "/site"], settings)
@@ -313,8 +371,13 @@ def clients_never_return_while_the_link_is_cut() -> None:
     start_all(old)
     report = typed([old[0], new], "doctor").stdout
     check(f"{old[0].url} belongs to an old cluster" in report, f"the doctor says: {report}")
+    # A command under a lock counts as having seen that lock's cluster.
+    nested = new.concord("lock", "/job", "--", PROGRAMS / "concord", "-e", urls([old[0], new]), "get", "/site")
+    equal(nested.strip(), "new", "what a nested command reads")
     new.stop()
     for _ in range(8):
+        with contextlib.suppress(OSError):
+            check(consul.ask("PUT", "/v1/kv/flat", b"1").status >= 500, "the agent's port for Consul has gone back")
         old[0].put("/site", "ancient")
         check(site() not in (b"old", b"ancient"), "the agent has gone back")
         time.sleep(0.5)
@@ -329,8 +392,10 @@ CASES = [
     a_takeover_needs_a_purpose_and_waits_for_the_old_cluster, old_members_that_start_serve_nothing,
     old_members_that_return_wait_for_a_successor_at_a_new_address,
     the_old_addresses_outlive_the_restored_member_and_a_second_restore,
+    members_that_joined_after_the_backup_stop_too,
     running_members_stop_when_the_link_returns, of_two_successors_the_later_wins, a_drill_or_a_stranger_stops_nobody,
     an_expired_token_returns_neither_by_a_restore_nor_by_an_outage, clients_never_return_while_the_link_is_cut,
     a_scheduled_run_since_the_backup_is_repeated_only_by_a_retry, a_restore_keeps_the_revocations_in_the_old_data,
     a_second_restore_of_a_backup_keeps_what_the_first_has_revoked_and_stops_it,
+    a_restore_keeps_the_expiries_rights_and_leases_in_the_old_data,
 ]

@@ -20,6 +20,12 @@ final class KnownCluster: Sendable {
         }
     }
 
+    /// Counts a cluster as seen, although it has answered only an enclosing command.
+    func shunAncestors(of cluster: String?) {
+        guard let id = cluster.flatMap({ HexadecimalText.number128(ArraySlice($0.utf8)) }) else { return }
+        latest.withLock { $0.successor = ClusterLineage(id).newestSuccessor(after: $0.successor) }
+    }
+
     /// Returns the request with a header that makes the ancestors of the newest known successor refuse it.
     func shunningAncestors(_ request: TransportRequest) -> TransportRequest {
         guard let successor = latest.withLock({ $0.successor }) else { return request }

@@ -32,7 +32,7 @@ package struct MemberInfo: Equatable, Sendable {
 package struct MemberInfoOperation: Equatable, Sendable {
     package var member: UInt128
     package var info: MemberInfo
-    /// What the restore has told this member. Only a log entry carries it, and no message between peers.
+    /// All that this member knows of, if the state lacks any. Only a log entry carries it, and no message between peers.
     package var ancestors: AncestralAddresses
 
     package init(member: UInt128, info: MemberInfo, ancestors: AncestralAddresses = AncestralAddresses()) {

@@ -95,8 +95,9 @@ extension Replica {
     }
 
     private var unreportedAncestors: AncestralAddresses {
-        let isDue = state.featureLevel >= AncestralAddresses.featureLevel && state.members.ancestors.isEmpty
-        return isDue ? start.ancestors : AncestralAddresses()
+        let all = AncestralAddresses(state.members.ancestors.all + start.ancestors.all)
+        let isDue = state.featureLevel >= AncestralAddresses.featureLevel && all != state.members.ancestors
+        return isDue ? all : AncestralAddresses()
     }
 
     /// Returns the highest feature level that all voters and learners support, if it exceeds the current level. The

@@ -191,6 +191,12 @@ extension Replica {
         Set(start.ancestors.all + state.members.ancestors.all).subtracting(targets).sorted()
     }
 
+    @inline(never) mutating func learn(ancestors: [String]) {
+        start.ancestors = AncestralAddresses(start.ancestors.all + ancestors)
+        effects.targets = targets
+        proposals.reconsider()
+    }
+
     /// It changes only in a turn that reports `targets`.
     package var observers: Set<MemberID> { Set(peers.members.filter { $0.role == .observer }.map(\.id)) }
 }

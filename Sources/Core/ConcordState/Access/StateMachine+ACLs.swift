@@ -189,6 +189,7 @@ struct ACLCheck {
         guard step.key.storage.first == Key.separator else { return }
         if let contents = step.contents {
             try check(writing: step.key, mayEnd: contents.lifetime != nil, in: tree)
+            if step.nextSequence > 0 { try require(.create, on: step.key, in: tree) }
         } else if step.action == .delete {
             try check(deleting: step.key, in: tree)
         } else {

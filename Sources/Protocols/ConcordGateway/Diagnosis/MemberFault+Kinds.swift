@@ -11,6 +11,8 @@ package struct PeerTrouble: Hashable, Sendable {
         case doesNotDial
         /// A second run of the peer at the address is being refused.
         case secondRun
+        /// A member of a cluster from before a takeover answers at the address, and does not stop.
+        case relativeRuns
         /// So many of the packets for the peer must be sent again.
         case losesPackets(percent: UInt64)
     }
@@ -37,6 +39,15 @@ extension MemberFault {
                 advice:
                     "Only a person can find where: look at the interfaces, switches and tunnels between the two, and at "
                     + "other traffic there.")
+            return
+        }
+        guard trouble.kind != .relativeRuns else {
+            self.init(
+                "old_member_runs", .error, subject: trouble.address,
+                "A member of a replaced cluster runs at \(trouble.address), and may grant the same locks as this one.",
+                advice:
+                    "Stop it, and set its data aside. It does not stop by itself, because it has another cluster secret, "
+                    + "or runs a release before 0.6.0.")
             return
         }
         guard trouble.kind != .secondRun else {

@@ -78,6 +78,11 @@ package struct Handshake: Sendable {
     /// that has no cluster yet would otherwise take this one for its own.
     package var seeksRelatives = false
     private var hasSeenNotice = false
+    /// Sent to a successor along with the proof, since its source may lack members that have joined later.
+    var ownPeers: [String] = []
+    private var claimedPeers: AncestralAddresses?
+    /// The addresses that a member of an ancestor has named, once it has proved the secret.
+    package private(set) var ancestorsMet: [String] = []
 
     /// - Parameters:
     ///   - previousSecret: a second secret that an acceptor accepts. It answers with the one that the dialer used.
@@ -137,6 +142,14 @@ package struct Handshake: Sendable {
             try checkNotice(payload)
             return nil
         }
+        if kind == .addresses {
+            var reader = ByteReader(payload)
+            guard claimedPeers == nil, let addresses = try? AncestralAddresses(decoding: &reader) else {
+                throw .malformed
+            }
+            claimedPeers = addresses
+            return nil
+        }
         switch stage {
         case .awaitingHello:
             guard kind == .hello else { throw .malformed }
@@ -163,6 +176,7 @@ package struct Handshake: Sendable {
             // Send the proof even to a member of another cluster, so that it can trust the mismatch it sees.
             if role == .acceptor { appendProof(over: theirBytes, to: &output) }
             if let mismatch = binding.mismatch(with: hello.identity.clusterID) {
+                if mismatch.own.succeeds(mismatch.theirs) { ancestorsMet = claimedPeers?.all ?? [] }
                 throw .otherCluster(theirs: mismatch.theirs, own: mismatch.own)
             }
             return hello.identity
@@ -219,6 +233,15 @@ package struct Handshake: Sendable {
     }
 
     private func appendProof(over theirBytes: [UInt8], to output: inout ByteQueue) {
+        if let cluster = own.identity.clusterID, claimedIdentity?.clusterID?.succeeds(cluster) == true {
+            var room = ServerLimits.handshakeFrameBytesMax - 4
+            let fitting = ownPeers.prefix { address in
+                room -= 4 + address.utf8.count
+                return room >= 0
+            }
+            let addresses = AncestralAddresses(Array(fitting))
+            if !addresses.isEmpty { PeerFrame.append(.addresses, to: &output, addresses.encode) }
+        }
         let tag = tag(of: role, theirBytes: theirBytes)
         PeerFrame.append(.proof, to: &output) { $0.writeRaw(tag) }
     }

@@ -47,6 +47,7 @@ final class InboundPeerConnection {
 
     func refuseAsSecondRun() { handshake.isSecondRun = true }
 
+    var ancestorsMet: [String] { handshake.ancestorsMet }
     var isProven: Bool { identity != nil }
     var claimedIdentity: PeerIdentity? { handshake.claimedIdentity }
     /// Whether a valid hello, of TLS or of the peer protocol, has arrived.

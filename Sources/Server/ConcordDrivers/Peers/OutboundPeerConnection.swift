@@ -51,6 +51,8 @@ final class OutboundPeerConnection {
         self.credentials = credentials
     }
 
+    var ancestorsMet: [String] { handshake?.ancestorsMet ?? [] }
+
     var identity: PeerIdentity? {
         if case .established(let identity) = phase { return identity }
         return nil

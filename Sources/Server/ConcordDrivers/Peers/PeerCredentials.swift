@@ -15,6 +15,8 @@ package struct PeerCredentials {
     package var tls: ServerTLS.Port?
     /// For ancestors that have a secret which this member no longer has.
     private var notice: TakeoverNotice?
+    /// The addresses that this member dials, for a successor to dial too.
+    package var peers: [String] = []
 
     package init(identity: PeerIdentity, secret: [UInt8], previousSecret: [UInt8]?, expectedCluster: ClusterID?) {
         self.identity = identity
@@ -28,6 +30,7 @@ package struct PeerCredentials {
             role: role, identity: identity, secret: secret, previousSecret: role == .acceptor ? previousSecret : nil,
             nonce: nonce, expectedCluster: expectedCluster, output: &output)
         handshake.notice = notice
+        handshake.ownPeers = peers
         return handshake
     }
 

@@ -7,6 +7,7 @@ package struct PeerFrame: Equatable, Sendable {
         case proof = 2
         case refusal = 3
         case notice = 4
+        case addresses = 5
         case message = 16
         case piece = 17
     }

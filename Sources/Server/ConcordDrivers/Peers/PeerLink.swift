@@ -18,6 +18,8 @@ final class PeerLink {
     var isDismissal = false
     /// Whether the address is not a member's, but was one in the cluster from which this one has taken over.
     var isAncestral = false
+    /// Whether the latest attempt at such an address has found a member of a related cluster.
+    var meetsRelative = false
     /// Whether to dial with the previous cluster secret, because the peer has refused the current one.
     var usesPreviousSecret = false
     /// Whether the next attempt goes without TLS, because it is optional and the peer does not speak it.
@@ -94,9 +96,10 @@ extension PeerNetwork {
     package var hasTriedAll: Bool { links.allSatisfy { $0.lastIdentity != nil || $0.failuresCount > 0 } }
 
     /// A member that has yet to join has nothing to give up.
-    func noteSuccessor(in failure: HandshakeFailure) {
-        guard credentials.identity.clusterID != nil, let successor = failure.successor else { return }
-        events.append(.superseded(by: successor))
+    func noteRelative(in failure: HandshakeFailure, naming peers: [String]) {
+        guard credentials.identity.clusterID != nil else { return }
+        if let successor = failure.successor { events.append(.superseded(by: successor)) }
+        if !peers.isEmpty { events.append(.ancestorsMet(peers)) }
     }
 
     /// The links that have ever reached a member. One that is down has no round trip.
@@ -116,5 +119,12 @@ extension PeerNetwork {
             backlogs += outbound.outbox.backlog.map { PeerBacklog(peer: peer.id, lane: $0) }
         }
         return backlogs
+    }
+}
+
+extension PeerDisconnectReason {
+    /// For an attempt that seeks relatives, which sends its proof to nobody else.
+    var showsRelative: Bool {
+        if case .handshake(.otherCluster) = self { true } else { self == .handshake(.refused(.wrongSecret)) }
     }
 }

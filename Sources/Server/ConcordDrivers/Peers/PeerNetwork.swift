@@ -14,6 +14,8 @@ package final class PeerNetwork {
         case lost(MemberID)
         /// A peer has proved that this cluster has taken over from this member's.
         case superseded(by: ClusterID)
+        /// A member of an ancestor has named its peers.
+        case ancestorsMet([String])
     }
 
     /// Events for the replica. The event loop drains them every turn.
@@ -24,9 +26,9 @@ package final class PeerNetwork {
     package var observers: Set<MemberID> = []
 
     private let poller: Poller
-    private let log: Logger
+    let log: Logger
     private let resolver: Resolver
-    private var throttle = LogThrottle(intervalMilliseconds: 10_000)
+    var throttle = LogThrottle(intervalMilliseconds: 10_000)
     private var random: SeededRandom
     var troubles = PeerTroubleLog()
     var links: [PeerLink] = []
@@ -49,6 +51,7 @@ package final class PeerNetwork {
 
     /// Replaces the set of addresses to dial. Existing links to addresses that remain are kept.
     package func setTargets(_ addresses: [String], ancestral: [String] = [], now: UInt64) {
+        credentials.peers = addresses + ancestral
         var kept: [PeerLink] = []
         // A member that replaces another at the same address finds that address in older configurations.
         for address in addresses + ancestral where address != credentials.identity.peerAddress {
@@ -217,7 +220,7 @@ package final class PeerNetwork {
     func finish(_ link: PeerLink, _ end: PeerDisconnectReason, now: UInt64) {
         let outbound = link.outbound
         closeOutbound(of: link)
-        if case .handshake(let failure) = end { noteSuccessor(in: failure) }
+        if case .handshake(let failure) = end { noteRelative(in: failure, naming: outbound?.ancestorsMet ?? []) }
         if link.isDismissal { return links.removeAll { $0 === link } }
         if end == .handshake(.refused(.ownID)) { troubles.noteRefusal(now: now) }
         if end == .handshake(.refused(.wrongSecret)), credentials.previousSecret != nil {
@@ -228,7 +231,8 @@ package final class PeerNetwork {
         link.usesPlaintext = end == .handshake(.notTLS) && credentials.tls?.isRequired == false
         if link.usesPlaintext { return link.redialAtOnce(now: now) }
         if link.isAncestral {
-            if case .handshake(.otherCluster) = end { report(link, end, nil, now: now) }
+            link.meetsRelative = end.showsRelative
+            if link.meetsRelative { report(link, end, nil, now: now) }
             return link.planAncestralRedial()
         }
         let wasLongLived = outbound?.identity != nil && now >= (outbound?.establishedAt ?? now) + 1000
@@ -335,7 +339,7 @@ package final class PeerNetwork {
         unauthenticated.removeAll { $0 === connection }
         switch end {
         case .handshake(let failure):
-            noteSuccessor(in: failure)
+            noteRelative(in: failure, naming: connection.ancestorsMet)
             if failure == .secondRun, let peer = connection.claimedIdentity { refused(secondRun: peer, now: now) }
             complain(
                 "accepted", StaticString("peer_refused"), failure.advice, reason: failure.name,
@@ -349,47 +353,5 @@ package final class PeerNetwork {
         case .closed: break
         }
         if let peer = connection.identity { probe(peer, now: now) }
-    }
-
-    // MARK: Logging
-
-    private static let connectionFloodAdvice =
-        "too many connections to the peer port have not authenticated: find out where they come from"
-
-    private func report(_ link: PeerLink, _ end: PeerDisconnectReason, _ peer: PeerIdentity?, now: UInt64) {
-        if let peer {
-            log.info("peer_disconnected", [("peer", .text(peer.name)), ("address", .text(link.address))])
-        }
-        switch end {
-        case .handshake(let failure):
-            complain(link.address, "peer_refused", failure.advice, reason: failure.name, now: now)
-        case .refused:
-            complain(link.address, "peer_unreachable", "nobody listens there; is that member running?", now: now)
-        case .unanswered, .timeout:
-            complain(link.address, "peer_unreachable", "it did not answer in time", now: now)
-        case .failed(let error):
-            complain(link.address, "peer_unreachable", "\(error)", now: now)
-        case .overflow:
-            complain(
-                link.address, "peer_too_slow", "the peer's send queue overflowed, so its connection was closed",
-                now: now)
-        case .closed:
-            if peer == nil {
-                complain(link.address, "peer_unreachable", "it closed the connection in the handshake", now: now)
-            }
-        }
-    }
-
-    private func complain(
-        _ who: String, _ event: StaticString, _ advice: String, reason: String? = nil, peer: PeerIdentity? = nil,
-        now: UInt64
-    ) {
-        guard let suppressed = throttle.admit("\(who) \(event) \(reason ?? "")", now: now) else { return }
-        var fields: [(StaticString, LogValue)] = [("address", .text(who))]
-        if let peer { fields += [("peer", .text(peer.name)), ("peer_address", .text(peer.peerAddress))] }
-        if let reason { fields.append(("reason", .text(reason))) }
-        fields.append(("advice", .text(advice)))
-        if suppressed > 0 { fields.append(("repeated", .number(suppressed))) }
-        log.warning(event, fields)
     }
 }

@@ -38,7 +38,9 @@ extension PeerNetwork {
     package func findTroubles(now: UInt64) -> [PeerTrouble] {
         let callers = inbound.elements.filter(\.isProven)
         let closed = links.compactMap { link -> PeerTrouble? in
-            if link.isAncestral { return nil }
+            if link.isAncestral {
+                return link.meetsRelative ? PeerTrouble(.relativeRuns, peer: "", address: link.address) : nil
+            }
             if let peer = link.outbound?.identity {
                 guard !callers.contains(where: { $0.identity?.id == peer.id }) else { return nil }
                 return PeerTrouble(.doesNotDial, peer: peer.name, address: credentials.identity.peerAddress)

@@ -9,9 +9,7 @@ struct OldData {
     /// The source's cluster, or the member's if that has taken over from it.
     let cluster: ClusterID
     let reached: (revision: UInt64, epoch: UInt64)
-    /// `nil` if the member knows nothing later than the source.
-    let access: AccessTable?
-    let members: [ClusterMember]
+    let state: StateMachine
 
     init(in directory: String, after source: RestoreSource) throws(OfflineFailure) {
         let old = try StoppedDirectory.content(of: directory)
@@ -23,7 +21,6 @@ struct OldData {
         }
         cluster = old.cluster.succeeds(source.cluster) ? old.cluster : source.cluster
         reached = (old.state.revision.rawValue, old.position.term.rawValue)
-        members = old.state.members.members
-        access = old.state.revision > source.state.revision ? old.state.access : nil
+        state = old.state
     }
 }

@@ -34,7 +34,7 @@ enum RestoreCommand {
                 ? try StoppedDirectory.content(of: options.file) : try read(options.file)
             var later: OldData?
             if let path = options.oldData { later = try OldData(in: path, after: source) }
-            let revoked = later?.access.map { source.state.keepRevocations(of: $0) } ?? []
+            let revoked = later.map { source.state.keepRevocations(of: $0.state) } ?? []
             let lock = try lockedDirectory(options.directory)
             let id = MemberID(SystemRandom.uint128())
             let security = RestoredSecurity(source.state, revoked: revoked)
@@ -51,10 +51,10 @@ enum RestoreCommand {
     }
 
     private static func oldCluster(of source: RestoreSource, _ later: OldData?, _ options: Options) -> OldCluster {
-        // A successor that has never reached feature level 7 has the older addresses only in this file.
+        // A member has some of the older addresses only in this file, until it leads.
         let files = [options.file, options.oldData].compactMap { $0.flatMap { try? TakeoverFile(in: $0) } }
         return OldCluster(
-            source.cluster, source.state, later: later?.members ?? [], recorded: files.flatMap(\.addresses))
+            source.cluster, source.state, later: later?.state, recorded: files.flatMap(\.addresses))
     }
 
     // MARK: The backup

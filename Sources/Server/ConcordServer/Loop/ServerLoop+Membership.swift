@@ -227,6 +227,15 @@ extension ServerLoop {
         for port in ingress.streamPorts { port.hold(false) }
     }
 
+    /// This writes on the loop, which happens only when an old member names one that nobody knew.
+    func learn(ancestors: [String]) {
+        let known = peers.credentials.peers + [peers.credentials.identity.peerAddress]
+        let new = ancestors.filter { !known.contains($0) }
+        guard !new.isEmpty, known.count <= ModelLimits.membersMax else { return }
+        member.step(.ancestorsMet(new))
+        TakeoverFile.update(in: dataDirectory, log: log) { $0.addresses = AncestralAddresses($0.addresses + new).all }
+    }
+
     func halt(supersededBy successor: ClusterID) {
         guard exit == nil else { return }
         let reason = "cluster \(successor) has taken over from this member's"

@@ -287,6 +287,7 @@ final class ServerLoop: MemberOwner {
             case .sending(let peer): member.step(.peerSending(peer))
             case .lost(let peer): member.step(.peerLost(peer))
             case .superseded(let successor): halt(supersededBy: successor)
+            case .ancestorsMet(let addresses): learn(ancestors: addresses)
             }
         }
     }

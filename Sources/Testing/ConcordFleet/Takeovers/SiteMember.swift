@@ -49,6 +49,9 @@ final class SiteMember {
     /// Those with which it has run.
     private(set) var secrets: Set<String> = []
     var isSuperseded = false
+    /// The addresses that old members have named to it, and those that the truth expects them to have named.
+    var learned: [String] = []
+    var told: Set<String> = []
 
     /// `nil` while it is down.
     private(set) var startedAt: UInt64?
@@ -76,6 +79,7 @@ final class SiteMember {
     var credentials: PeerCredentials {
         guard var credentials = prepared else { preconditionFailure("\(name) has never run") }
         credentials.identity = member.identity
+        credentials.peers = member.targets + member.ancestralTargets
         return credentials
     }
 

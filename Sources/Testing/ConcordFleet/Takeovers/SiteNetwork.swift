@@ -1,5 +1,6 @@
 import ConcordBytes
 import ConcordDrivers
+import ConcordModel
 import ConcordReplica
 import ConcordScripted
 import ConcordStorage
@@ -60,7 +61,9 @@ final class SiteNetwork {
 
     func start(_ member: SiteMember) throws {
         guard !member.isRunning, !member.isSuperseded else { return }
-        try member.member.restart(now: cluster.now)
+        try member.member.restart(now: cluster.now) {
+            $0.ancestors = AncestralAddresses($0.ancestors.all + member.learned)
+        }
         run(member)
     }
 
@@ -143,6 +146,11 @@ final class SiteNetwork {
             for _ in 0..<2 {
                 if atAcceptor == .needMore { atAcceptor = other.receive(&there, output: &back) }
                 if atDialer == .needMore { atDialer = one.receive(&back, output: &there) }
+            }
+            for (member, addresses) in [(dialer, one.ancestorsMet), (acceptor, other.ancestorsMet)]
+            where !addresses.isEmpty {
+                member.learned += addresses
+                member.member.inputs.append(.ancestorsMet(addresses))
             }
             for (progress, member, peer) in [(atDialer, dialer, acceptor), (atAcceptor, acceptor, dialer)] {
                 guard case .failed(let failure) = progress, failure.successor != nil,

@@ -4,5 +4,7 @@ package enum TakeoverCase: CaseIterable, Sendable {
     /// An old cluster has served after the takeover, as it may while it is out of reach.
     case ancestorServed
     case stoppedAtStart, stoppedWhileRunning, stoppedByNotice, stoppedByJoiner, successorStopped
+    /// A member that the source lacked was stopped, because another had named it.
+    case stoppedByHearsay
     case lockPassedToSuccessor
 }

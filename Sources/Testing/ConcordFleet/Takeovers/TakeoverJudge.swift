@@ -74,6 +74,7 @@ final class TakeoverJudge {
             !successor.secrets.isDisjoint(with: old.presentSecrets), successor.member.gateway.member.hasBeenReady
         else { return false }
         return successor.generation.knownNames.contains(old.name) || isPeer(successor, of: old)
+            || successor.told.contains(old.member.address)
     }
 
     private func isPeer(_ successor: SiteMember, of old: SiteMember) -> Bool {
@@ -100,7 +101,14 @@ final class TakeoverJudge {
             throw Violation("\(member) gives way to \(peer), which has never had its secret")
         }
         reach(toldSince(member) ?? .max < member.startedAt ?? 0 ? .stoppedAtStart : .stoppedWhileRunning)
-        if peer.presentSecrets.isDisjoint(with: member.presentSecrets) { reach(.stoppedByNotice) }
+        if peer.told.contains(member.member.address), !peer.generation.knownNames.contains(member.name) {
+            reach(.stoppedByHearsay)
+        }
+        if peer.secrets.subtracting(peer.presentSecrets).isDisjoint(with: member.presentSecrets) {
+            if peer.member.identity.clusterID != nil { peer.told.formUnion(member.member.targets) }
+        } else {
+            reach(.stoppedByNotice)
+        }
         if peer.member.start.ancestors.isEmpty { reach(.stoppedByJoiner) }
         if member.generation.number > 0 { reach(.successorStopped) }
     }

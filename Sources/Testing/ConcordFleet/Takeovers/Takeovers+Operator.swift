@@ -92,8 +92,9 @@ extension Takeovers {
         judge.reach(.drill)
     }
 
-    private func freeName() -> String {
-        draw(Self.names.filter { name in !network.members(of: current).contains { $0.name == name } })
+    func freeName() -> String {
+        let taken = network.members(of: current).map(\.name)
+        return draw(Self.names.filter { !taken.contains($0) })
     }
 
     /// - Returns: `nil` if the restore is refused.

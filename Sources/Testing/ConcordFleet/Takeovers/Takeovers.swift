@@ -108,6 +108,7 @@ package final class Takeovers {
             try pass(1000 + cluster.random.below(2000))
             try takeBackup()
             try pass(cluster.random.below(3000))
+            if network.members(of: current).count < 5, chance(30) { for _ in 0..<2 { try add(freeName()) } }
             if chance(25) { try rehearse() }
             if chance(20) { try restoreTooEarly() }
             try takeOver()

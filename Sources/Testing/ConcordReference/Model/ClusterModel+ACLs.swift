@@ -154,7 +154,9 @@ extension ClusterModel {
 
     func checkACLs(ofUndo step: JSON, at path: String) throws(ModelReply) {
         switch step["op"]?.string {
-        case "put": try checkACLs(writing: path, mayEnd: step["container"]?.isTrue == true || step["ttl"] != nil)
+        case "put":
+            try checkACLs(writing: path, mayEnd: step["container"]?.isTrue == true || step["ttl"] != nil)
+            if step["next_sequence"]?.number ?? 0 > 0 { try require(.create, at: path) }
         case "delete": try require(.delete, at: path.parent)
         default: try require(.create, at: path)
         }

@@ -26,6 +26,11 @@ class Calendars(Real):
         self.assertEqual(ran, [False, True, False])
         self.assertEqual((runs[0].occurrence, runs[0].period_start), (f"{time:%Y-%m-%dT%H:%M}", time))
 
+    def test_a_zone_may_be_an_object(self):
+        runs, (calendar, time) = [], daily(ago=5)
+        self.client.run_once(self.path, runs.append, cron=calendar["cron"], zone=ZoneInfo(ZONE))
+        self.assertEqual([run.period_start for run in runs], [time])
+
     def test_one_of_two_loops_runs_the_occurrence_and_both_end_with_their_client(self):
         def job(run):
             runs.append(run)

@@ -1,13 +1,14 @@
 """What a block means to the generators, tasks and threads that outlive it, against scripted members."""
 
 import asyncio
+import contextvars
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 import concord
 from launcher import PATIENCE
-from scripted import TTL, Scripted, suspend
+from scripted import TTL, Answer, Scripted, suspend
 
 REVOCATION = "DELETE /v1/leases"
 TOKEN = '7; lock="/a"'
@@ -59,7 +60,7 @@ class Enclosing(Scripted):
             threads.submit(enter).result()
         self.assertEqual(self.tokens(), [TOKEN, None])
 
-    def test_a_task_that_outlives_the_block_reads_but_writes_only_detached_or_under_the_lock(self):
+    def test_a_task_that_outlives_a_loss_reads_but_writes_only_detached_or_under_the_lock(self):
         async def leftover(ended):
             await ended.wait()
             await self.tasks.get("/b")
@@ -67,26 +68,48 @@ class Enclosing(Scripted):
                 await self.tasks.put("/b", "1")
             async with self.tasks.lock("/a", ttl=TTL):
                 await self.tasks.put("/b", "1")
-            with self.assertRaisesRegex(concord.LeaseLost, "block has ended.*concord.detached"):
+            with self.assertRaisesRegex(concord.LeaseLost, "was lost.*concord.detached"):
                 await self.tasks.put("/b", "1")
             async with self.tasks.lock("/other", ttl=TTL):
                 with self.assertRaises(concord.LeaseLost):
                     await asyncio.create_task(self.tasks.put("/b", "1"))
 
-        async def outlive(is_lost):
+        async def outlive():
             ended = asyncio.Event()
-            try:
+            with self.assertRaises(concord.LeaseLost):
                 async with self.tasks.lock("/a", ttl=TTL):
                     task = asyncio.create_task(leftover(ended))
-                    suspend(TTL * is_lost)
-            except concord.LeaseLost:
-                self.assertTrue(is_lost)
+                    suspend(TTL)
             ended.set()
             await task
 
-        for is_lost in [False, True]:
-            asyncio.run(outlive(is_lost))
-        self.assertEqual(self.tokens(), [None, TOKEN] * 2)
+        asyncio.run(outlive())
+        self.assertEqual(self.tokens(), [None, TOKEN])
+
+    def test_a_leaked_context_fails_nothing_after_a_release(self):
+        def request():
+            self.client.put("/b", "1")
+            with self.client.lock("/a", ttl=TTL):
+                return contextvars.copy_context()
+
+        context = contextvars.copy_context()
+        for _ in range(5):
+            context = context.run(request)
+        self.assertEqual(self.tokens(), [None] * 5)
+        self.assertEqual(len(context.run(concord._enclosing.enclosing)), 1)
+
+    def test_a_leaked_write_during_the_release_is_refused_if_that_reveals_a_loss(self):
+        def look(_):
+            writes.append(threads.submit(context.run, self.client.put, "/b", "1"))
+            time.sleep(0.2)
+            return Answer({"holder": None})
+
+        writes = []
+        self.script("GET /v1/locks", look)
+        with ThreadPoolExecutor() as threads, self.assertRaises(concord.LeaseLost), self.client.lock("/a", ttl=TTL):
+            context = contextvars.copy_context()
+        self.assertRegex(str(writes[0].exception()), "was lost")
+        self.assertEqual(self.tokens(), [])
 
     def test_a_task_that_was_started_detached_is_free_and_the_block_stays_fenced(self):
         async def free(ended):

@@ -2,7 +2,10 @@
 
 import asyncio
 import os
+import pickle
 import shutil
+import subprocess
+import sys
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 
@@ -131,6 +134,28 @@ class Access(Real):
         with self.assertRaisesRegex(concord.Unavailable, "CERTIFICATE_VERIFY_FAILED") as caught:
             concord.Client(ca_file=f"{self.name}/ca.crt", timeout=3).put(self.path, "")
         self.assertFalse(caught.exception.outcome_unknown)
+
+    def test_an_issuing_authority_is_trusted_without_its_root(self):
+        def issue(name, *options):
+            key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", f"{name}.key"]
+            launcher.run("openssl", "req", "-x509", *key, "-subj", f"/CN={name}", "-out", f"{name}.crt", *options)
+
+        issue("root")
+        issue("issuing", "-CA", "root.crt", "-CAkey", "root.key")
+        issue("leaf", "-CA", "issuing.crt", "-CAkey", "issuing.key", "-addext", "subjectAltName=IP:127.0.0.1")
+        flags = ["--tls-cert", "leaf.crt", "--tls-key", "leaf.key"]
+        member = launcher.Member(self.name, flags=flags, programs=self.admin.programs).launch()
+        self.addCleanup(member.process.kill)
+        client = concord.Client(f"https://127.0.0.1:{member.port}", ca_file="issuing.crt", timeout=10)
+        self.assertIsNone(client.get(self.path))
+
+    def test_a_client_can_be_passed_to_a_new_process(self):
+        self.client.put(self.path, "1")
+        program = "import pickle, sys; pickle.load(sys.stdin.buffer).increment(sys.argv[1])"
+        variables = {"PYTHONPATH": os.environ["PYTHONPATH"]}
+        words = [sys.executable, "-B", "-c", program, self.path]
+        subprocess.run(words, input=pickle.dumps(self.client), env=variables, check=True)
+        self.assertEqual(self.client.get(self.path).text, "2")
 
     def test_a_member_is_reached_by_its_name(self):
         self.assertIsNone(concord.Client(f"localhost:{self.admin.port}").get(self.path))

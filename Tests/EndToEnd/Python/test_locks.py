@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import subprocess
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -71,8 +72,60 @@ while client.holder(sys.argv[1]):
 last = Owner(sys.argv[1])
 """
 
+INHERITING = """
+import sys, concord
+
+client, path = concord.Client(), sys.argv[1]
+client.guard(path, path + " outer")
+client.put(path, "first")
+sys.stdin.readline()
+try:
+    client.put(path, "late")
+except concord.Fenced as error:
+    print(error.code)
+"""
+
 
 class Locks(Real):
+    def test_a_program_under_the_command_is_fenced(self):
+        def under(lock):
+            return [launcher.PROGRAMS / "concord", "lock", "--ttl", "10m", lock, "--"]
+
+        inner = f"{self.path}-inner"
+        words = [*under(f"{self.path} outer"), *under(inner), sys.executable, "-c", INHERITING, self.path]
+        child = launcher.Process("inheriting", words, env=os.environ, stdin=subprocess.PIPE)
+        until(lambda: self.client.get(self.path) or not child.is_running(), "the first write")
+        self.assertEqual(child.err, "")
+        self.admin.call("DELETE", f"/v1/leases/{self.client.holder(inner).lease}")
+        child.stdin.close()
+        child.wait()
+        self.assertEqual((child.out, self.client.get(self.path).text), ("stale_token\n", "first"))
+
+    def test_the_handle_fences_from_any_thread_until_its_block_ends(self):
+        with ThreadPoolExecutor() as threads:
+            with self.client.lock(self.path, ttl=60) as lock:
+                threads.submit(lock.guard, self.path, lock.path).result()
+                threads.submit(lock.put, self.path, "1").result()
+                threads.submit(lock.transaction, then=[concord.txn.increment(self.path)]).result()
+                self.assertEqual(threads.submit(lock.get, self.path).result().text, "2")
+            self.assertRaises(concord.LeaseLost, lock.put, f"{self.path}-unguarded", "")
+            with self.assertRaises(concord.LeaseLost), self.client.lock(self.path, ttl=600) as lock:
+                self.admin.call("DELETE", f"/v1/leases/{lock.id}")
+                refusal = threads.submit(lock.put, f"{self.path}-unguarded", "").exception()
+        self.assertIsInstance(refusal, concord.Fenced)
+
+    @asynchronous
+    async def test_the_handle_of_a_task_fences_in_a_task_that_the_block_has_not_started(self):
+        async def write():
+            return await (await locks.get()).increment(self.path)
+
+        locks = asyncio.Queue()
+        writer = asyncio.create_task(write())
+        async with self.tasks.lock(self.path, ttl=60) as lock:
+            await lock.guard(self.path, lock.path)
+            locks.put_nowait(lock)
+            self.assertEqual(await writer, 1)
+
     def test_threads_that_share_one_lock_object_exclude_each_other(self):
         def work(_):
             with shared as lock:

@@ -54,6 +54,16 @@ class Retries(Scripted):
         self.client.put("/a", "2")
         self.assertEqual([it.member for it in self.seen].count(0), 1)
 
+    def test_a_frozen_member_is_not_asked_first_again_after_a_deadline_of_the_caller(self):
+        async def write():
+            with self.assertRaises(TimeoutError):
+                await asyncio.wait_for(self.tasks.put("/a", "1"), 0.3)
+            await self.tasks.put("/a", "2")
+
+        self.script("PUT", then=lambda seen: SILENT if seen.member == 0 else None)
+        asyncio.run(write())
+        self.assertEqual([it.member for it in self.seen if it.body == b"2"], [1])
+
     def test_a_forgotten_id_is_replaced_unless_the_write_may_have_happened(self):
         self.client.put("/a", "1")
         self.script("PUT", problem(410, "client_expired"))

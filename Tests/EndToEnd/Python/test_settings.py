@@ -1,5 +1,6 @@
 """Arguments and variables, as people write them."""
 
+import gc
 import inspect
 import os
 import pickle
@@ -9,6 +10,7 @@ from pathlib import Path
 from unittest import mock
 
 import concord
+from launcher import until
 from scripted import Scripted, problem, suspend
 
 OLD, NEW = (f"concord_app_{digit * 64}" for digit in "01")
@@ -110,6 +112,43 @@ class Settings(Scripted):
 
         self.assertEqual(methods(self.client), methods(self.tasks))
         self.assertEqual(methods(self.client)["lock"], ["path", "value", "ttl", "wait"])
+
+    def test_a_pickled_client_keeps_its_settings_without_the_secret_and_leaves_no_connection(self):
+        self.file.write_text(OLD)
+        client = concord.Client(self.endpoints[1], token_file=self.file)
+        client.get("/a")
+        data = pickle.dumps(client)
+        self.assertNotIn(OLD.encode(), data)
+        files_count = len(os.listdir("/proc/self/fd"))
+        for _ in range(20):
+            pickle.loads(data).get("/a")
+        self.assertEqual((self.tokens_sent(), {it.member for it in self.seen}), ([OLD] * 21, {1}))
+        until(lambda: gc.collect() >= 0 and len(os.listdir("/proc/self/fd")) <= files_count, "they are closed", 10)
+
+    def test_writes_inherit_the_locks_of_the_command(self):
+        def sent():
+            return [self.seen[-1].headers.get(f"Concord-{name}") for name in ("Fencing-Token", "Cluster")]
+
+        variables = {"LOCK": "/a%20b /c", "FENCING_TOKEN": "5 3", "LOCK_CLUSTER": "c1", "ENDPOINTS": self.endpoints[0]}
+        with mock.patch.dict(os.environ, {f"CONCORD_{name}": value for name, value in variables.items()}):
+            client = concord.Client(self.endpoints)
+            client.put("/a", "")
+            self.assertEqual(sent(), ['5; lock="/a%20b", 3; lock="/c"', "c1"])
+            client.put("/a", "", fence=concord.Fence("/c", 9))
+            self.assertEqual(sent(), ['9; lock="/c", 5; lock="/a%20b"', "c1"])
+            client.get("/a")
+            self.assertEqual(sent(), [None, None])
+            with concord.detached():
+                client.put("/a", "")
+            self.assertEqual(sent(), [None, None])
+            concord.Client(self.endpoints[1]).put("/a", "")
+            self.assertEqual(sent(), [None, None])
+            for wrong in ["5", "5 x", ""]:
+                os.environ["CONCORD_FENCING_TOKEN"] = wrong
+                self.assertRaisesRegex(ValueError, "do not match", concord.Client)
+            os.environ["CONCORD_LOCK"] = ""
+            concord.Client().put("/a", "")
+            self.assertEqual(sent(), [None, None])
 
     def test_an_error_can_leave_a_worker_process(self):
         error = pickle.loads(pickle.dumps(concord.Unavailable("timeout", "late", status=504, outcome_unknown=True)))

@@ -1,7 +1,7 @@
 """The client library of Concord, for threads (`Client`) and asyncio (`AsyncClient`).
 
     with concord.Client() as client, client.lock("/billing") as lock:
-        client.put("/invoices/17", "paid")  # Carries the lock's fencing token.
+        lock.put("/invoices/17", "paid")  # Carries the lock's fencing token.
 
 Durations are seconds or a `timedelta`. The library reports to the logger "concord".
 """
@@ -22,7 +22,8 @@ from ._errors import (
     RevisionMismatch,
     Unavailable,
 )
-from ._handles import Lease, Lock, Run
+from ._fenced import AsyncLock, AsyncRun, Lock, Run
+from ._handles import Lease
 from ._services import AsyncRegistration, Registration
 from ._streams import AsyncStream, AsyncView, Stream, View
 from ._values import Change, Changes, Fence, Holder, Instance, Node, Snapshot, Written
@@ -31,7 +32,9 @@ __all__ = [
     "AccessDenied",
     "AlreadyExists",
     "AsyncClient",
+    "AsyncLock",
     "AsyncRegistration",
+    "AsyncRun",
     "AsyncStream",
     "AsyncView",
     "Change",

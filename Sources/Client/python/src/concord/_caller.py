@@ -3,21 +3,22 @@
 import asyncio
 import contextlib
 import dataclasses
+import weakref
 from collections.abc import Callable, Coroutine, Iterable
 from typing import Any, TypeVar
 from urllib.parse import quote
 
 from ._cluster import Cluster, Reply, Request
-from ._enclosing import enclosing
+from ._enclosing import enclosing, is_detached
 from ._errors import ConcordError, LeaseLost, closed
-from ._handles import Lease, Lock
+from ._handles import HeldLock, Lease
 from ._leases import Keeper, KeptLease, Tenure, while_alive
 from ._runtime import Runtime, runtime
 from ._settings import Settings
 from ._values import Fence, checked_path
 
 T = TypeVar("T")
-Fences = Lock | Fence | Iterable[Lock | Fence]
+Fences = HeldLock | Fence | Iterable[HeldLock | Fence]
 
 
 class Session:
@@ -37,8 +38,7 @@ class Session:
 
     async def _close_connections(self) -> None:
         await self.cluster.runtime.settle()
-        for pool in self.cluster.pools:
-            pool.close()
+        self.cluster.close_idle()
 
     async def until_closed(self) -> None:
         await asyncio.shield(self._closing)
@@ -51,6 +51,11 @@ class Core:
         self.settings = settings
         self._endpoints = frozenset(settings.endpoints)
         self._sessions: dict[Runtime, Session] = {}
+        # A worker process gets a new copy of a pickled client with every task, and closes none.
+        weakref.finalize(self, _close_idle, self._sessions).atexit = False
+
+    def __reduce__(self) -> tuple[object, ...]:
+        return Core, (self.settings,)
 
     def session(self) -> Session:
         owner = runtime()
@@ -59,6 +64,11 @@ class Core:
     def is_bound_by(self, lease: KeptLease) -> bool:
         """A block binds every client of its cluster."""
         return not self._endpoints.isdisjoint(lease.cluster.settings.endpoints)
+
+
+def _close_idle(sessions: dict[Runtime, Session]) -> None:
+    for owner, session in sessions.items():
+        owner.post(session.cluster.close_idle)
 
 
 class Caller:
@@ -72,7 +82,8 @@ class Caller:
         self.cluster = self.session.cluster
         self.leases: list[KeptLease] = []
         # The locks of the ended blocks that have started this task.
-        self._outlived: list[Fence] = []
+        self._outlived: dict[KeptLease, Fence] = {}
+        self._inherited = () if is_detached.get() else core.settings.inherited
         for entry in enclosing():
             lease = entry.tenure
             if not isinstance(lease, KeptLease) or not core.is_bound_by(lease):
@@ -80,7 +91,7 @@ class Caller:
             if not entry.has_ended:
                 self.leases.append(lease)
             elif lease.lock:
-                self._outlived.append(lease.lock)
+                self._outlived[lease] = lease.lock
         self._has_written = False
         self._tenure: Tenure | None = None
         self._has_left = False
@@ -135,7 +146,8 @@ class Caller:
 
     async def send(self, request: Request, parse: Callable[[Reply], T]) -> T:
         innermost = self.leases[-1] if self.leases else None
-        request = dataclasses.replace(request, cluster=innermost.cluster_id if innermost else None)
+        if innermost and not request.cluster:
+            request = dataclasses.replace(request, cluster=innermost.cluster_id)
         try:
             async with while_alive(self.leases) if request.is_write else self.until_lost():
                 self._has_written = request.is_write
@@ -143,26 +155,23 @@ class Caller:
         except ConcordError as error:
             if isinstance(error, LeaseLost) and error.status is None:
                 error.outcome_unknown = self._has_written
-            elif innermost and error.code == "other_cluster":
+            elif innermost and error.code == "other_cluster" and request.cluster == innermost.cluster_id:
                 innermost.lose(str(error))
             raise
 
     async def write(self, request: Request, parse: Callable[[Reply], T], fence: Fences = ()) -> T:
-        """Sends the tokens of the enclosing locks, and those in `fence`."""
+        """Sends the tokens in `fence`, and those of the enclosing blocks and `concord lock` commands."""
         fences = [lease.lock for lease in self.leases if lease.lock]
         for given in fence if isinstance(fence, Iterable) else [fence]:
-            if isinstance(given, Lock):
+            if isinstance(given, HeldLock):
                 self.use(given)
             elif not isinstance(given, Fence):
                 raise TypeError(f"fence must be a Lock or a Fence(lock, token), not {given!r}")
-            fences.append(given.fence if isinstance(given, Lock) else given)
-        for ended in self._outlived:
-            if all(it.lock != ended.lock for it in fences):
-                raise LeaseLost(
-                    "lease_expired",
-                    f"this work was started under the lock {ended.lock}, whose block has ended; take the lock again, "
-                    "or start the work or write in `with concord.detached():` if it needs no lock",
-                )
+            fences.append(given.fence if isinstance(given, HeldLock) else given)
+        named = {it.lock for it in fences}
+        if inherited := [it for it in self._inherited if it.lock not in named]:
+            fences += inherited
+            request = dataclasses.replace(request, cluster=self.core.settings.inherited_cluster)
         tokens = ", ".join(f'{int(it.token)}; lock="{quote(checked_path(it.lock))}"' for it in dict.fromkeys(fences))
         headers = {**request.headers, "Concord-Fencing-Token": tokens}
         done: asyncio.Future[None] = asyncio.Future()
@@ -170,6 +179,20 @@ class Caller:
             lease.writes.add(done)
             done.add_done_callback(lease.writes.discard)
         try:
+            await self._refuse_after_loss(named)
             return await self.send(dataclasses.replace(request, headers=headers, is_write=True), parse)
         finally:
             done.set_result(None)
+
+    async def _refuse_after_loss(self, held: set[str]) -> None:
+        """Work that was started under a lock may write after a clean release, or if it holds that lock again."""
+        for lease, fence in self._outlived.items():
+            if fence.lock in held:
+                continue
+            await lease.ended.wait()
+            if lease.was_lost:
+                raise LeaseLost(
+                    "lease_expired",
+                    f"this work was started under the lock {fence.lock}, which was lost; take the lock again, "
+                    "or start the work or write in `with concord.detached():` if it needs no lock",
+                )

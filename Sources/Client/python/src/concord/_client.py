@@ -10,9 +10,9 @@ from typing import Self, TypeVar, cast
 
 from . import _keys, _locks, _methods, _schedules, _services, _watches
 from ._blocks import AsyncBlock, Block
-from ._caller import Core, Session
+from ._caller import Caller, Core, Session
 from ._errors import ConcordError, LeaseLost, Unavailable
-from ._handles import Lock, Run
+from ._fenced import AsyncLock, AsyncRun, Lock, Run
 from ._runtime import logger
 from ._settings import TLS, AccessToken, File, Settings
 from ._values import Duration, Value, seconds
@@ -36,6 +36,9 @@ class _Base:
 
         `endpoints` are URLs or HOST:PORT, and default to those of `concordd dev`. The files are read again when they
         are replaced. A call tries the members for `timeout`, at most 60 s, and a write takes effect only once.
+
+        Under the command `concord lock`, every write carries its tokens, unless `endpoints` are of another cluster.
+        A client can be pickled for another process. The copy has the same settings, and connections of its own.
         """
         access = AccessToken(token, token_file)
         tls = TLS(ca_file, cert_file, key_file)
@@ -43,6 +46,9 @@ class _Base:
 
     def __repr__(self) -> str:
         return f"<concord.{type(self).__name__} {','.join(map(str, self._core.settings.endpoints))}>"
+
+    def _caller(self) -> Caller:
+        return Caller(self._core)
 
     def _close(self) -> Session:
         """The session closes even if the wait for that is interrupted."""
@@ -70,8 +76,8 @@ class Client(_Base):
     holder = _methods.call(_locks.holder)
     instances = _methods.call(_services.instances)
     lease = _methods.block(_locks.lease)
-    lock = _methods.block(_locks.lock)
-    register = _methods.block(_methods.registration(_services.register))
+    lock = _methods.block(_methods.giving(Lock, _locks.lock))
+    register = _methods.block(_methods.giving(_services.Registration, _services.register))
     watch = _methods.stream(_watches.watch)
     follow = _methods.view(_watches.follow)
     follow_holder = _methods.view(_watches.follow_holder)
@@ -100,7 +106,7 @@ class Client(_Base):
         period: Duration | str | None = None,
         offset: Duration = 0,
         cron: str | None = None,
-        zone: str | None = None,
+        zone: _schedules.Zone | None = None,
         late: Duration | None = None,
         retry: bool = False,
         ttl: Duration | None = None,
@@ -119,7 +125,7 @@ class Client(_Base):
         _check_function(job, may_be_async=False)
         runs = _schedules.Job(path, _schedules.timetable(period, offset, cron, zone, late), retry, ttl, wait)
         try:
-            with Block(self._core, runs.start_once) as run:
+            with Block(self._core, _methods.giving(Run, runs.start_once)) as run:
                 _not_async(job(run))
         except _schedules.NotDue:
             return False
@@ -131,7 +137,7 @@ class Client(_Base):
         job: Callable[[Run], object],
         *,
         cron: str,
-        zone: str | None = None,
+        zone: _schedules.Zone | None = None,
         late: Duration | None = None,
         retry: bool = False,
         ttl: Duration | None = None,
@@ -145,7 +151,7 @@ class Client(_Base):
         _check_function(job, may_be_async=False)
         runs = _schedules.Job(path, _schedules.timetable(None, 0, cron, zone, late), retry, ttl, None)
         is_stopped = (stop or threading.Event()).is_set
-        runs_until_stopped = Block(self._core, lambda caller: runs.start_next_until(caller, is_stopped))
+        runs_until_stopped = _methods.block(_methods.giving(Run, runs.start_next_until))(self, is_stopped)
         while not (self._core.settings.is_closed or is_stopped()):
             with _Turn() as turn, runs_until_stopped as run:
                 turn.run = run
@@ -178,15 +184,15 @@ class AsyncClient(_Base):
     holder = _methods.async_call(_locks.holder)
     instances = _methods.async_call(_services.instances)
     lease = _methods.async_block(_locks.lease)
-    lock = _methods.async_block(_locks.lock)
-    register = _methods.async_block(_methods.async_registration(_services.register))
+    lock = _methods.async_block(_methods.giving(AsyncLock, _locks.lock))
+    register = _methods.async_block(_methods.giving(_services.AsyncRegistration, _services.register))
     watch = _methods.async_stream(_watches.watch)
     follow = _methods.async_view(_watches.follow)
     follow_holder = _methods.async_view(_watches.follow_holder)
     follow_instances = _methods.async_view(_watches.follow_instances)
 
     async def lead(
-        self, path: str, work: Callable[[Lock], Awaitable[T]], *, value: Value = None, ttl: Duration = 10
+        self, path: str, work: Callable[[AsyncLock], Awaitable[T]], *, value: Value = None, ttl: Duration = 10
     ) -> T:
         """Like `Client.lead`. A loss cancels `work`."""
         _check_function(work, may_be_async=True)
@@ -203,12 +209,12 @@ class AsyncClient(_Base):
     async def run_once(
         self,
         path: str,
-        job: Callable[[Run], Awaitable[object]],
+        job: Callable[[AsyncRun], Awaitable[object]],
         *,
         period: Duration | str | None = None,
         offset: Duration = 0,
         cron: str | None = None,
-        zone: str | None = None,
+        zone: _schedules.Zone | None = None,
         late: Duration | None = None,
         retry: bool = False,
         ttl: Duration | None = None,
@@ -218,7 +224,7 @@ class AsyncClient(_Base):
         _check_function(job, may_be_async=True)
         runs = _schedules.Job(path, _schedules.timetable(period, offset, cron, zone, late), retry, ttl, wait)
         try:
-            async with AsyncBlock(self._core, runs.start_once) as run:
+            async with AsyncBlock(self._core, _methods.giving(AsyncRun, runs.start_once)) as run:
                 await _awaited(job(run))
         except _schedules.NotDue:
             return False
@@ -227,10 +233,10 @@ class AsyncClient(_Base):
     async def run_each(
         self,
         path: str,
-        job: Callable[[Run], Awaitable[object]],
+        job: Callable[[AsyncRun], Awaitable[object]],
         *,
         cron: str,
-        zone: str | None = None,
+        zone: _schedules.Zone | None = None,
         late: Duration | None = None,
         retry: bool = False,
         ttl: Duration | None = None,
@@ -240,7 +246,7 @@ class AsyncClient(_Base):
         _check_function(job, may_be_async=True)
         runs = _schedules.Job(path, _schedules.timetable(None, 0, cron, zone, late), retry, ttl, None)
         is_stopped = (stop or asyncio.Event()).is_set
-        runs_until_stopped = AsyncBlock(self._core, lambda caller: runs.start_next_until(caller, is_stopped))
+        runs_until_stopped = _methods.async_block(_methods.giving(AsyncRun, runs.start_next_until))(self, is_stopped)
         while not (self._core.settings.is_closed or is_stopped()):
             with _Turn() as turn:
                 async with runs_until_stopped as run:

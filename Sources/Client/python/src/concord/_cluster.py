@@ -100,6 +100,7 @@ class Cluster:
         self.pools = [Pool(endpoint, settings.tls) for endpoint in settings.endpoints]
         # A turn counts through the endpoints, and with each round through the addresses of their names.
         self.turn = 0
+        self._answered_at = -math.inf
         self.id: str | None = None
         # The newest cluster that has answered and has taken over from another. Its ancestors refuse this client.
         self._successor = ""
@@ -158,10 +159,20 @@ class Cluster:
 
     def note_answer(self, turn: int, connection: Connection) -> None:
         self.turn = turn
+        self._answered_at = now()
         self.id = cluster_of(connection) or self.id
         if self.is_out:
             self.is_out = False
             self.runtime.log(logging.INFO, "the cluster answers again, at %s", self.member(turn)[0].endpoint)
+
+    def note_silence(self, turn: int, since: float) -> None:
+        """A caller's deadline may be shorter than the patience with a member, so the next call starts at another."""
+        if self._answered_at < since:
+            self.turn = turn + 1
+
+    def close_idle(self) -> None:
+        for pool in self.pools:
+            pool.close()
 
 
 def cluster_of(connection: Connection) -> str | None:
@@ -262,7 +273,8 @@ class _Call(Generic[T]):
         attempts: dict[asyncio.Task[tuple[T] | Retry | ConcordError], int] = {}
         backoff = Backoff(self._cluster, self._request)
         turn = self._cluster.turn
-        due = now()
+        began = now()
+        due = began
         try:
             while (time := now()) < self._deadline:
                 if time >= due:
@@ -287,6 +299,10 @@ class _Call(Generic[T]):
                     if outcome.error.status or not (self._failure and self._failure.status):
                         self._failure = outcome.error
                     due = min(due, now() + min(backoff.pause(attempts.pop(task), outcome), self._patience))
+        except asyncio.CancelledError:
+            if attempts and not self._request.waits:
+                self._cluster.note_silence(min(attempts.values()), began)
+            raise
         finally:
             for task in attempts:
                 task.cancel()

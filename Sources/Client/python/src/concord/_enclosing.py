@@ -16,6 +16,7 @@ T = TypeVar("T")
 
 _entries: ContextVar[tuple["Entry", ...]] = ContextVar("concord", default=())
 _mark: ContextVar[None] = ContextVar("concord-mark")
+is_detached: ContextVar[bool] = ContextVar("concord-detached", default=False)
 
 
 class Entry:
@@ -33,7 +34,8 @@ class Entry:
 
     def begin(self) -> None:
         self._token = _mark.set(None)
-        _entries.set((*_entries.get(), self))
+        # A context that leaks from request to request would otherwise collect the entries of all of them.
+        _entries.set((*(it for it in _entries.get() if not (it.has_ended and it.tenure.has_ended_cleanly)), self))
 
     def end(self) -> None:
         self.has_ended = True
@@ -69,13 +71,16 @@ def enclosing() -> list[Entry]:
 def detached() -> Iterator[None]:
     """Frees the calls in this block, and the tasks and servers that it starts, from the locks and leases around it.
 
-    Their writes carry no token of those locks, and go on after a loss or a release.
+    Their writes carry no token of those locks, nor of a `concord lock` command, and go on after a loss.
     """
     around = _entries.get()
+    was_detached = is_detached.get()
     _entries.set(())
+    is_detached.set(True)
     try:
         yield
     finally:
+        is_detached.set(was_detached)
         _entries.set((*around, *_entries.get()))
 
 

@@ -1,9 +1,8 @@
-"""What the block under a lease, a lock or a scheduled run gets. Any thread may use these objects."""
+"""What a block can ask about its lease or lock. Any thread may use these objects."""
 
 import contextlib
 import math
 import queue
-from datetime import datetime
 
 from . import _limits as limits
 from ._errors import LeaseLost
@@ -69,12 +68,13 @@ class Lease:
         return self.lost
 
 
-class Lock(Lease):
-    """A held lock, with a lease of its own. It is also lost if somebody else releases it."""
+class HeldLock(Lease):
+    """The part of `Lock` that makes no requests."""
 
-    def __init__(self, kept: KeptLease, fence: Fence) -> None:
+    def __init__(self, kept: KeptLease) -> None:
         super().__init__(kept)
-        self._fence = fence
+        assert kept.lock, "the lease must hold a lock"
+        self._fence = kept.lock
 
     def __repr__(self) -> str:
         return f"<concord.{type(self).__name__} {self.path} with token {self.token}>"
@@ -92,28 +92,3 @@ class Lock(Lease):
     def fence(self) -> Fence:
         """The path and the token, for the writes of another process."""
         return self._fence
-
-
-class Run(Lock):
-    """The run of a scheduled job, which holds the job's lock."""
-
-    def __init__(self, kept: KeptLease, fence: Fence, start: datetime, end: datetime, occurrence: str | None) -> None:
-        super().__init__(kept, fence)
-        self._start = start
-        self._end = end
-        self._occurrence = occurrence
-
-    @property
-    def occurrence(self) -> str | None:
-        """With `cron`, the time for which the run counts, in its zone, such as "2027-03-04T07:00"."""
-        return self._occurrence
-
-    @property
-    def period_start(self) -> datetime:
-        """The beginning of the period for which the run counts, or the time of its occurrence, in UTC."""
-        return self._start
-
-    @property
-    def period_end(self) -> datetime:
-        """The beginning of the next period, or the time of the next occurrence. A run may outlast it."""
-        return self._end

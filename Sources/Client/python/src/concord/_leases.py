@@ -43,6 +43,11 @@ class Tenure(abc.ABC):
     def abandon(self) -> None:
         """Gives everything up in the background. May be called again."""
 
+    @property
+    def has_ended_cleanly(self) -> bool:
+        """Whether work that has outlived the block is free of it. Ask only after the block."""
+        return True
+
     def check(self) -> None:
         if failure := self.failure():
             raise failure
@@ -76,6 +81,8 @@ class KeptLease(Tenure):
         self.writes: set[asyncio.Future[None]] = set()
         self.record_result: Callable[[bool], Awaitable[None]] | None = None
         self.obstacle = ""
+        # Set once the block has ended, and its release has shown whether the lease was lost.
+        self.ended = asyncio.Event()
         self._cause: str | None = None
         self._was_taken_away = False
         self._revocation: asyncio.Task[ConcordError | None] | None = None
@@ -88,6 +95,10 @@ class KeptLease(Tenure):
     def was_lost(self) -> bool:
         """Whether the lease was lost before its block ended, even if only the release has revealed that."""
         return self._was_taken_away or self._cause not in (None, _ENDED)
+
+    @property
+    def has_ended_cleanly(self) -> bool:
+        return self.ended.is_set() and not self.was_lost
 
     def failure(self) -> LeaseLost | None:
         if self.cluster.runtime.is_inherited:
@@ -175,6 +186,7 @@ class KeptLease(Tenure):
 
     def abandon(self) -> None:
         self.revoke()
+        self.ended.set()
 
     def revoke(self) -> asyncio.Task[ConcordError | None]:
         """Also voids the requests under the lease that are still on their way."""

@@ -9,7 +9,7 @@ from . import _limits as limits
 from ._caller import Caller
 from ._cluster import Reply, Request
 from ._errors import LeaseLost, LockTimeout, Unavailable
-from ._handles import Lease, Lock
+from ._handles import Lease
 from ._leases import KeptLease, while_alive
 from ._runtime import now
 from ._values import Duration, Holder, Value, holder_of, milliseconds, seconds, take, url, value_fields
@@ -31,25 +31,27 @@ async def lease(caller: Caller, /, ttl: Duration = 10) -> Lease:
 
 async def lock(
     caller: Caller, /, path: str, *, value: Value = None, ttl: Duration = 10, wait: Duration | None = None
-) -> Lock:
+) -> KeptLease:
     """Waits for the lock in the order of arrival, holds it for the block, and releases it.
 
-    Writes in the block carry the fencing token. If the lock is lost, calls in the block raise LeaseLost, an asyncio
-    task is cancelled, and the end of the block raises LeaseLost. A thread must use `check` or `wait_lost`.
+    The lock's own calls, such as `lock.put`, carry the fencing token from any thread. The client's writes carry it in
+    the block, and in its tasks. If the lock is lost, these calls raise LeaseLost, an asyncio task is cancelled, and the
+    end of the block raises LeaseLost. A thread must use `check` or `wait_lost`.
 
-    A task that outlives the block can read, but not write: see `concord.detached`. Under asyncio, start threads with
-    `concord.to_thread`. The token of an enclosing `concord lock` command is sent only if you pass it as `fence`.
+    A task that outlives the block is free of the lock after a release. After a loss it can read, but not write: see
+    `concord.detached`. Under asyncio, start threads with `concord.to_thread`.
 
     `value` is published to `holder`. `ttl` is how long the lock outlasts a crash. After `wait`, this raises
     LockTimeout, or Unavailable in an outage; 0 tries once. Without it, only a cluster that never answers ends the wait.
     """
     contender = Contender(caller, path, ttl, wait)
 
-    async def acquire(kept: KeptLease) -> Lock:
+    async def acquire(kept: KeptLease) -> KeptLease:
         token = await contender.claim(kept, value, contender.deadline)
         if token is None:
             raise LockTimeout("lock_timeout", f"somebody else holds {path}")
-        return Lock(kept, kept.hold(path, token))
+        kept.hold(path, token)
+        return kept
 
     return await contender.run(acquire)
 

@@ -1,4 +1,4 @@
-"""Turns a function that takes a `Caller` into a method of either client, with its parameters and its documentation."""
+"""Turns a function that takes a `Caller` into a method of a client or lock, with its parameters and documentation."""
 
 from collections.abc import Callable, Coroutine
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
@@ -7,13 +7,14 @@ from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar
 
 from ._blocks import AsyncBlock, Block, H
 from ._caller import Caller, Core
-from ._services import AsyncRegistration, Registrar, Registration
 from ._streams import AsyncStream, AsyncView, Stream, View
 from ._watches import Feed
 
 
 class HasCore(Protocol):
     _core: Core
+
+    def _caller(self) -> Caller: ...
 
 
 P = ParamSpec("P")
@@ -37,7 +38,7 @@ def _like(function: Callable[..., object], method: F, *, keeps_result: bool = Fa
 
 def call(operation: Operation[P, T]) -> Method[P, T]:
     def method(self: HasCore, /, *args: P.args, **kwargs: P.kwargs) -> T:
-        caller = Caller(self._core)
+        caller = self._caller()
         return caller.block_on(operation(caller, *args, **kwargs))
 
     return _like(operation, method, keeps_result=True)
@@ -45,7 +46,7 @@ def call(operation: Operation[P, T]) -> Method[P, T]:
 
 def async_call(operation: Operation[P, T]) -> Method[P, Coroutine[Any, Any, T]]:
     async def method(self: HasCore, /, *args: P.args, **kwargs: P.kwargs) -> T:
-        caller = Caller(self._core)
+        caller = self._caller()
         return await caller.wait_for(operation(caller, *args, **kwargs))
 
     return _like(operation, method, keeps_result=True)
@@ -65,31 +66,26 @@ def async_block(begin: Operation[P, H]) -> Method[P, AbstractAsyncContextManager
     return _like(begin, method)
 
 
-def registration(register: Operation[P, Registrar]) -> Operation[P, Registration]:
-    async def begin(caller: Caller, /, *args: P.args, **kwargs: P.kwargs) -> Registration:
-        return Registration(await register(caller, *args, **kwargs))
+def giving(handle: Callable[[Core, T], H], operation: Operation[P, T]) -> Operation[P, H]:
+    """Wraps the result of `operation` in the handle that suits the client."""
 
-    return _like(register, begin)
+    async def begin(caller: Caller, /, *args: P.args, **kwargs: P.kwargs) -> H:
+        return handle(caller.core, await operation(caller, *args, **kwargs))
 
-
-def async_registration(register: Operation[P, Registrar]) -> Operation[P, AsyncRegistration]:
-    async def begin(caller: Caller, /, *args: P.args, **kwargs: P.kwargs) -> AsyncRegistration:
-        return AsyncRegistration(await register(caller, *args, **kwargs))
-
-    return _like(register, begin)
+    return _like(operation, begin)
 
 
 def stream(opening: Opening[P, T]) -> Method[P, Stream[T]]:
-    return _like(opening, lambda self, /, *args, **kwargs: Stream(opening(Caller(self._core), *args, **kwargs)))
+    return _like(opening, lambda self, /, *args, **kwargs: Stream(opening(self._caller(), *args, **kwargs)))
 
 
 def view(opening: Opening[P, T]) -> Method[P, View[T]]:
-    return _like(opening, lambda self, /, *args, **kwargs: View(opening(Caller(self._core), *args, **kwargs)))
+    return _like(opening, lambda self, /, *args, **kwargs: View(opening(self._caller(), *args, **kwargs)))
 
 
 def async_stream(opening: Opening[P, T]) -> Method[P, AsyncStream[T]]:
-    return _like(opening, lambda self, /, *args, **kwargs: AsyncStream(opening(Caller(self._core), *args, **kwargs)))
+    return _like(opening, lambda self, /, *args, **kwargs: AsyncStream(opening(self._caller(), *args, **kwargs)))
 
 
 def async_view(opening: Opening[P, T]) -> Method[P, AsyncView[T]]:
-    return _like(opening, lambda self, /, *args, **kwargs: AsyncView(opening(Caller(self._core), *args, **kwargs)))
+    return _like(opening, lambda self, /, *args, **kwargs: AsyncView(opening(self._caller(), *args, **kwargs)))

@@ -6,18 +6,18 @@ import math
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
-from datetime import UTC, datetime
+from datetime import UTC, datetime, tzinfo
 
 from . import _limits as limits
 from ._caller import Caller
 from ._cluster import Cluster, Reply, Request
 from ._errors import ConcordError, Unavailable, closed
-from ._handles import Run
 from ._leases import KeptLease, while_alive
 from ._locks import Contender
 from ._runtime import now
 from ._values import Document, Duration, Fence, milliseconds, seconds, take, url
 
+Zone = str | tzinfo
 _NO_ROOM = ("no_space", "limit_exceeded")
 
 
@@ -40,8 +40,14 @@ class _Answer:
     passed_over: str | None
 
 
+@dataclass(frozen=True)
+class Started:
+    lease: KeptLease
+    answer: _Answer
+
+
 def timetable(
-    period: Duration | str | None, offset: Duration, cron: str | None, zone: str | None, late: Duration | None
+    period: Duration | str | None, offset: Duration, cron: str | None, zone: Zone | None, late: Duration | None
 ) -> Document:
     shift = seconds(offset, "offset", least=-math.inf)
     if period is not None and (cron, zone, late) == (None, None, None):
@@ -49,7 +55,9 @@ def timetable(
         return {"period": length, "offset": milliseconds(shift) if shift else None}
     if period is not None or shift or cron is None:
         raise ValueError("give either period, with an optional offset, or cron, with an optional zone and late")
-    fields = {"cron": cron, "zone": zone, "late": None if late is None else milliseconds(seconds(late, "late"))}
+    # A ZoneInfo prints as its name.
+    named = None if zone is None else str(zone)
+    fields = {"cron": cron, "zone": named, "late": None if late is None else milliseconds(seconds(late, "late"))}
     return {name: it for name, it in fields.items() if it is not None}
 
 
@@ -65,10 +73,10 @@ class Job:
         self._ttl = ttl if ttl is not None else limits.CALENDAR_TTL if self._is_calendar else 10
         self._wait = wait
 
-    async def start_once(self, caller: Caller) -> Run:
+    async def start_once(self, caller: Caller) -> Started:
         """Waits for an occurrence if the call is slightly early. Raises NotDue."""
         awaited = None
-        while not isinstance(outcome := await self._try(caller), Run):
+        while not isinstance(outcome := await self._try(caller), Started):
             # A caller whose clock is far ahead would otherwise be early for one occurrence after another.
             if outcome.outcome != "early" or awaited not in (None, outcome.occurrence):
                 raise NotDue
@@ -76,7 +84,7 @@ class Job:
             await _pause(caller, outcome.wait)
         return outcome
 
-    async def start_next(self, caller: Caller) -> Run:
+    async def start_next(self, caller: Caller) -> Started:
         """Waits, through any outage, for an occurrence that nobody has started and this caller has not tried."""
         while True:
             try:
@@ -87,15 +95,15 @@ class Job:
                 caller.cluster.runtime.log(logging.WARNING, "cannot start %s; still trying: %s", self._path, error)
                 await _pause(caller, limits.CALENDAR_ERROR_PAUSE)
                 continue
-            if isinstance(outcome, Run):
-                self._fields["after_ms"] = round(outcome.period_start.timestamp() * 1000)
+            if isinstance(outcome, Started):
+                self._fields["after_ms"] = round(outcome.answer.start.timestamp() * 1000)
                 return outcome
             if outcome.outcome != "blocked":
                 await _pause(caller, outcome.wait)
             else:
                 await _pause(caller, limits.BACKOFF_MAX if outcome.wait else limits.CALENDAR_ERROR_PAUSE)
 
-    async def start_next_until(self, caller: Caller, is_stopped: Callable[[], bool]) -> Run:
+    async def start_next_until(self, caller: Caller, is_stopped: Callable[[], bool]) -> Started:
         """Like `start_next`, but raises NotDue once it is stopped, unless a run may have been recorded by then."""
         starting = asyncio.create_task(self.start_next(caller))
         try:
@@ -106,14 +114,14 @@ class Job:
         finally:
             starting.cancel()
 
-    async def _try(self, caller: Caller) -> Run | _Answer:
+    async def _try(self, caller: Caller) -> Started | _Answer:
         """One request takes the lock and records the run. If the lock is held, this waits for it and asks again."""
         self._contender = contender = Contender(caller, self._path, self._ttl, self._wait)
         lock_deadline = contender.deadline
         if self._is_calendar and self._wait is None:
             contender.deadline = now() + limits.CALENDAR_OUTAGE_MAX
 
-        async def attempt(kept: KeptLease) -> Run | tuple[KeptLease, _Answer]:
+        async def attempt(kept: KeptLease) -> Started | tuple[KeptLease, _Answer]:
             nonlocal lock_deadline
             answer = await self._ask(contender, kept)
             if answer.outcome == "blocked":
@@ -126,7 +134,7 @@ class Job:
             fence = kept.hold(self._path, answer.token)
             kept.record_result = lambda succeeded: _record(kept, fence, succeeded)
             await asyncio.sleep(min(answer.lead, limits.EARLY_MAX))
-            return Run(kept, fence, answer.start, answer.end, answer.occurrence)
+            return Started(kept, answer)
 
         try:
             outcome = await contender.run(attempt)
@@ -135,7 +143,7 @@ class Job:
             if may_ask and error.code in _NO_ROOM and (skip := await self._find_nothing_due(caller)):
                 return skip
             raise
-        if isinstance(outcome, Run):
+        if isinstance(outcome, Started):
             return outcome
         # The lease may have got the lock in vain.
         kept, answer = outcome

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from urllib.parse import quote
 
 from . import _limits as limits
-from ._caller import Caller, Session
+from ._caller import Caller, Core, Session
 from ._cluster import Request
 from ._errors import ConcordError, Conflict, LeaseLost, Unavailable, closed
 from ._http import Host
@@ -253,7 +253,7 @@ class Registrar(Tenure):
 
 
 class _Registration:
-    def __init__(self, registrar: Registrar) -> None:
+    def __init__(self, _: Core, registrar: Registrar) -> None:
         self._tenure = registrar
 
     @property

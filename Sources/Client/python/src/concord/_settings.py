@@ -1,4 +1,4 @@
-"""Endpoints, the access token and TLS, from arguments and the environment."""
+"""Endpoints, the access token, TLS and inherited locks, from arguments and the environment."""
 
 import contextlib
 import os
@@ -6,10 +6,11 @@ import re
 import ssl
 from collections.abc import Iterable
 from dataclasses import dataclass
+from urllib.parse import unquote
 
 from . import _limits as limits
 from ._runtime import now
-from ._values import authority
+from ._values import Fence, authority, checked_path
 
 File = str | os.PathLike[str]
 
@@ -66,6 +67,10 @@ class AccessToken:
             self._file = os.path.abspath(file)
             self._text = self._read(self._file)
 
+    def __reduce__(self) -> tuple[object, ...]:
+        """A pickle has the secret only if no file has it."""
+        return AccessToken, (None, self._file) if self._file and os.path.isfile(self._file) else (self._text, None)
+
     def current(self, *, rereads: bool = False) -> str | None:
         if self._file and (rereads or now() >= self._read_at + limits.TOKEN_REREAD):
             self._read_at = now()
@@ -104,6 +109,9 @@ class TLS:
         self._versions = self._stat()
         self._context = self._load() if self._files else None
 
+    def __reduce__(self) -> tuple[object, ...]:
+        return TLS, (self._ca, self._cert, self._key)
+
     def context(self) -> ssl.SSLContext:
         """Follows renewed files. While they are incomplete or do not match, the former ones stay in use."""
         with contextlib.suppress(OSError, ValueError):
@@ -118,6 +126,8 @@ class TLS:
 
     def _load(self) -> ssl.SSLContext:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        # As for curl and Go, an issuing authority is trusted without its root.
+        context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
         try:
             if self._ca:
                 context.load_verify_locations(self._ca)
@@ -138,7 +148,7 @@ class Settings:
             raise ValueError(f"timeout must be at most {limits.CALL_MAX:g} s")
         if endpoints is None:
             endpoints = _variable("ENDPOINTS") or _LOCAL_CLUSTER
-        texts = (endpoints if isinstance(endpoints, str) else ",".join(endpoints)).replace(",", " ").split()
+        texts = _words(endpoints if isinstance(endpoints, str) else ",".join(endpoints))
         if not texts:
             raise ValueError("the list of endpoints is empty")
         self.endpoints = tuple(dict.fromkeys(parse_endpoint(text, tls.is_configured) for text in texts))
@@ -146,3 +156,26 @@ class Settings:
         self.tls = tls
         self.timeout = timeout
         self.is_closed = False
+        # The locks of the enclosing `concord lock` commands, and the cluster that has granted them.
+        self.inherited = _inherited_locks(self.endpoints, tls)
+        self.inherited_cluster = _variable("LOCK_CLUSTER")
+        if self.inherited and not re.fullmatch(r"[0-9a-fA-F]*", self.inherited_cluster or ""):
+            raise ValueError("CONCORD_LOCK_CLUSTER is not the id of a cluster")
+
+
+def _inherited_locks(endpoints: tuple[Endpoint, ...], tls: TLS) -> tuple[Fence, ...]:
+    """They do not bind a client that shares no endpoint with the command, since that is for another cluster."""
+    try:
+        pairs = zip((_variable("LOCK") or "").split(), (_variable("FENCING_TOKEN") or "").split(), strict=True)
+        locks = tuple(Fence(checked_path(unquote(path, errors="strict")), int(token)) for path, token in pairs)
+    except ValueError:
+        raise ValueError("CONCORD_LOCK and CONCORD_FENCING_TOKEN are malformed or do not match") from None
+    around = set()
+    for text in _words(_variable("ENDPOINTS") or ""):
+        with contextlib.suppress(ValueError):
+            around.add(parse_endpoint(text, tls.is_configured))
+    return () if around and around.isdisjoint(endpoints) else locks
+
+
+def _words(endpoints: str) -> list[str]:
+    return endpoints.replace(",", " ").split()

@@ -4,6 +4,7 @@ import asyncio
 import functools
 import logging
 import os
+import threading
 import unittest
 from pathlib import Path
 
@@ -50,6 +51,12 @@ class Real(unittest.TestCase):
         launcher.concord("role", "set", self.name, "--allow", rights)
         launcher.concord("token", "create", self.name, "--role", self.name, "--out", f"{self.name}.token")
         return Path(f"{self.name}.token")
+
+    def stop_in_time(self):
+        """Returns an event that is set at the latest when a failing test has waited long enough."""
+        stop = threading.Event()
+        threading.Thread(target=lambda: stop.wait(launcher.PATIENCE) or stop.set(), daemon=True).start()
+        return stop
 
     def lease_exists(self, lease):
         return self.admin.ask("GET", f"/v1/leases/{lease}").status == 200

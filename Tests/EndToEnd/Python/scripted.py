@@ -36,9 +36,7 @@ def suspend(seconds):
 def flush_logs():
     """Records are handled on another thread, so one test could see those of the test before."""
     for runtime in concord._runtime._runtimes[-1:]:
-        flushed = threading.Event()
-        runtime._records.put(flushed)
-        flushed.wait(PATIENCE)
+        runtime.flush_log(PATIENCE)
 
 
 @dataclass

@@ -4,6 +4,8 @@ import asyncio
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
+from time import monotonic, sleep
+from unittest import mock
 from zoneinfo import ZoneInfo
 
 import concord
@@ -64,6 +66,46 @@ class Calendars(Real):
         stop = asyncio.Event()
         await self.tasks.run_each(self.path, job, stop=stop, **daily(ago=5)[0])
         self.assertEqual(self.admin.get(f"/v1/schedules{self.path}")["state"], "ok")
+
+    def test_a_failed_run_is_tried_again_with_growing_pauses(self):
+        def job(_):
+            times.append(monotonic())
+            if len(times) < 3:
+                raise ConnectionError
+            stop.set()
+
+        times, stop = [], self.stop_in_time()
+        self.client.run_each(self.path, job, retry=True, stop=stop, **daily(ago=5)[0])
+        runs = self.admin.get(f"/v1/schedules{self.path}")["runs"]
+        self.assertEqual([run["result"] for run in runs], ["succeeded", "failed", "failed"])
+        self.assertGreater(times[1] - times[0], 0.5)
+        self.assertGreater(times[2] - times[1], 1)
+
+    def test_two_loops_run_every_period_once(self):
+        def job(run):
+            starts.append(run.period_start)
+            if len(starts) == 3:
+                stop.set()
+
+        starts, stop = [], self.stop_in_time()
+        with ThreadPoolExecutor() as threads:
+            for loop in [threads.submit(self.client.run_each, self.path, job, every=1, stop=stop) for _ in range(2)]:
+                loop.result()
+        self.assertEqual((len(starts), starts), (3, sorted(set(starts))))
+
+    def test_waiting_takes_no_revision(self):
+        runs, stop = [], self.stop_in_time()
+        jobs = {f"{self.path}-a": daily(ago=5)[0], f"{self.path}-b": {"every": "31d"}}
+        with mock.patch("concord._limits.CALENDAR_PAUSE_MAX", 0.1), ThreadPoolExecutor() as threads:
+            for path, times in jobs.items():
+                threads.submit(self.client.run_each, path, runs.append, stop=stop, **times)
+            until(lambda: runs and not any(self.lease_exists(it.id) for it in runs), "a run ends")
+            sleep(1)
+            before = self.client.put(self.path, "").revision
+            sleep(1)
+            after = self.client.put(self.path, "").revision
+            stop.set()
+        self.assertEqual((after - before, len(runs)), (1, 2))
 
     def test_a_wrong_calendar_ends_the_loop(self):
         for calendar, word in [({"cron": "61 * * * *"}, "minute"), ({"cron": "@daily", "zone": "Mars/Base"}, "zone")]:

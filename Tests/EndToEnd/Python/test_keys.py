@@ -104,7 +104,7 @@ class Keys(Real):
 
 
 class Access(Real):
-    def test_a_lock_and_a_watch_outlive_the_rotation_of_their_token_but_not_its_revocation(self):
+    def test_a_lock_and_a_watch_outlive_the_rotation_of_their_token(self):
         file = self.limited_token(f"kv:write:{self.path}/,locks:write:{self.path}/,leases:write")
         client = self.enterContext(concord.Client(token_file=file))
         self.assertRaises(concord.AccessDenied, client.put, "/other", "")
@@ -116,7 +116,8 @@ class Access(Real):
             client.put(self.path, "rotated")
         first(key, lambda node: node and node.text == "rotated")
         launcher.concord("token", "revoke", self.name)
-        self.assertRaises(concord.AccessDenied, key.next, PATIENCE)
+        until(lambda: key.stale, "the view is stale")
+        self.assertRaises(concord.AccessDenied, client.follow(self.path).latest)
 
     def test_a_client_certificate_stands_for_a_token_and_can_be_replaced(self):
         for name in [self.name, "stranger"]:

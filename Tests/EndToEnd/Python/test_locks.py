@@ -24,11 +24,11 @@ def fails(action):
 
 path = sys.argv[1]
 client = concord.Client()
-key = client.follow(path)
+key, watch = client.follow(path), client.watch(path)
 client.put(path, "0")
 with client.register(path[1:], "127.0.0.1", 1, drain=0, wait_for_port=False), client.lock(path, ttl=60) as lock:
     if not os.fork():
-        assert lock.wait_lost() and fails(lock.check) and fails(key.latest)
+        assert lock.wait_lost() and fails(lock.check) and fails(watch.next)
         assert fails(lambda: client.put(path, "x", fence=lock))
         client.increment(path)
         sys.exit(0)

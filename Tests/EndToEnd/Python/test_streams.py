@@ -52,12 +52,21 @@ class Watches(Scripted):
     def test_a_gap_gives_a_snapshot_or_with_after_an_error(self):
         ends = [lines(mark("end", 5, reason=reason)) for reason in ("compacted", "diverged")]
         for gap in [*ends, problem(409, "other_cluster"), problem(410, "compacted")]:
-            self.script(WATCH, lines(mark("synced", 5)), gap, lines(mark("synced", 2)), problem(403, "forbidden"))
+            self.script(WATCH, lines(mark("synced", 5)), gap, lines(mark("synced", 2)), then=SILENT)
             watch = self.client.watch("/a")
             self.assertEqual([summary(next(watch))[:2] for _ in range(2)], [("Snapshot", 5), ("Snapshot", 2)])
-            self.assertRaises(concord.AccessDenied, next, watch)
+            watch.close()
             self.script(WATCH, gap)
             self.assertRaises(concord.Compacted, next, self.client.watch("/a", after=3))
+
+    def test_a_view_outlasts_the_page_of_a_proxy_but_not_at_its_start(self):
+        page = Answer(b"<html>", 404)
+        self.script(WATCH, lines(initial("/a"), mark("synced", 5)), then=page)
+        with self.assertLogs("concord", "WARNING") as logs, self.client.follow("/a") as key:
+            self.arrived(WATCH, 4)
+            self.assertEqual((key.latest().path, key.stale), ("/a", True))
+            self.assertRaisesRegex(concord.ConcordError, "http_404", self.client.watch("/b").next, PATIENCE)
+        self.assertEqual(["/a" in it and "http_404" in it for it in logs.output], [True])
 
     def test_a_silent_member_is_left(self):
         self.script(WATCH, SILENT, then=lines(mark("synced", 5)))

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import sys
+import threading
 import time
 from unittest import mock
 
@@ -19,6 +20,22 @@ def answer(outcome, start=0, **fields):
 
 
 class Timetables(Scripted):
+    def loop(self, job, *answers, **options):
+        """Returns the requests with a lease, which get these answers. A look without one finds a run due."""
+
+        def respond(seen):
+            if not left:
+                stop.set()
+                return answer("skipped", wait_ms=1)
+            if "lease" not in seen.body:
+                return answer("blocked")
+            return it(seen) if callable(it := left.pop(0)) else it
+
+        left, stop = list(answers), threading.Event()
+        self.script(START, then=respond)
+        self.client.run_each("/a", job, cron="@daily", stop=stop, **options)
+        return [it for it in self.requests(START) if "lease" in it.body][: len(answers)]
+
     def results(self):
         return [it.body["succeeded"] for it in self.requests(RESULT)]
 
@@ -51,7 +68,7 @@ class Timetables(Scripted):
             with contextlib.suppress(asyncio.CancelledError):
                 await asyncio.sleep(PATIENCE)
 
-        self.script(START, answer("started"), problem(403, "forbidden"))
+        self.script(START, answer("blocked"), answer("started"), problem(403, "forbidden"))
         with self.assertRaises(asyncio.CancelledError):
             asyncio.run(self.tasks.run_each("/a", job, cron="@daily"))
         self.assertEqual(self.results(), [False])
@@ -65,18 +82,26 @@ class Timetables(Scripted):
 
         skipped, conflict = answer("skipped", wait_ms=1, conflict=True), problem(409, "conflict")
         runs = [answer("started", start) for start in (-3, -2, -1)]
-        self.script(START, runs[0], skipped, conflict, *runs[1:], problem(403, "forbidden"))
-        with mock.patch("concord._limits.CALENDAR_ERROR_PAUSE", 0), self.assertLogs("concord") as logs:
-            self.assertRaises(concord.AccessDenied, self.client.run_each, "/a", job, cron="@daily")
+        with self.assertLogs("concord") as logs:
+            starts = self.loop(job, runs[0], skipped, conflict, *runs[1:], problem(403, "forbidden"), skipped)
             until(lambda: "two different schedules" in "".join(logs.output), "the warning")
-        self.assertEqual([it.body.get("after_ms") for it in self.requests(START)], [None, -3, -3, -3, -2, -1])
+        self.assertEqual([it.body.get("after_ms") for it in starts], [None, -3, -3, -3, -2, -1, -1])
         self.assertEqual(self.results(), [False, True])
         self.assertRegex("".join(logs.output), "(?s)KeyError.*two different schedules")
 
     def test_the_loop_outlasts_trouble_at_its_start(self):
         self.script(START, problem(409, "conflict"), *[problem(507, "no_space")] * 2, problem(403, "forbidden"))
-        with mock.patch("concord._limits.CALENDAR_ERROR_PAUSE", 0):
-            self.assertRaises(concord.AccessDenied, self.client.run_each, "/a", self.fail, cron="@daily")
+        self.assertRaises(concord.AccessDenied, self.client.run_each, "/a", self.fail, cron="@daily")
+
+    def test_a_failed_run_is_not_tried_again_once_it_is_too_late(self):
+        starts = self.loop(lambda _: 1 / 0, answer("started", -61_000), answer("started"), retry=True, late=60)
+        self.assertEqual([it.body.get("after_ms") for it in starts], [None, -61_000])
+
+    def test_a_result_is_recorded_after_a_refusal(self):
+        self.script(START, answer("started"))
+        self.script(RESULT, problem(401, "unauthenticated"), Answer(b"<html>", 404))
+        self.assertTrue(self.client.run_once("/a", lambda _: None, period="1h", ttl=TTL))
+        self.assertEqual(self.results(), [True] * 3)
 
     def test_without_room_for_a_lease_only_a_run_that_is_due_is_an_error(self):
         self.script("POST /v1/leases", then=problem(507, "no_space"))
@@ -97,10 +122,8 @@ class Timetables(Scripted):
     def test_a_member_without_the_zone_is_passed_over_and_the_loop_outlasts_all_lacking_it(self):
         lacking = problem(503, "recovering")
         late = [lambda _: suspend(601) or lacking]
-        self.script(START, *[lacking] * 3, *late, answer("started"), problem(403, "forbidden"))
-        with mock.patch("concord._limits.CALENDAR_ERROR_PAUSE", 0), self.assertRaises(concord.AccessDenied):
-            self.client.run_each("/a", lambda _: None, cron="@daily", zone="Europe/London", ttl=86_400)
-        self.assertEqual({it.member for it in self.requests(START)[:3]}, {0, 1, 2})
+        starts = self.loop(lambda _: None, *[lacking] * 3, *late, answer("started"), zone="Europe/London", ttl=86_400)
+        self.assertEqual({it.member for it in starts[:3]}, {0, 1, 2})
         self.assertEqual(self.results(), [True])
 
     def test_an_exit_is_a_success_only_with_the_code_zero(self):
@@ -140,6 +163,7 @@ class Timetables(Scripted):
             self.enterContext(mock.patch("time.time", side_effect=lambda: 10 * time.monotonic()))
             return answer("skipped", wait_ms=86_400_000)
 
-        self.script(START, jump, problem(403, "forbidden"))
-        with self.assertRaises(concord.AccessDenied):
-            asyncio.run(asyncio.wait_for(self.tasks.run_each("/a", self.fail, cron="@daily"), PATIENCE))
+        stop = threading.Event()
+        self.script(START, jump, then=lambda _: stop.set() or answer("skipped", wait_ms=1))
+        asyncio.run(asyncio.wait_for(self.tasks.run_each("/a", self.fail, cron="@daily", stop=stop), PATIENCE))
+        self.assertTrue(stop.is_set())

@@ -7,6 +7,7 @@ Durations are seconds or a `timedelta`. The library reports to the logger "conco
 """
 
 from . import txn
+from ._caches import CacheSnapshot
 from ._client import AsyncClient, Client
 from ._enclosing import detached, to_thread
 from ._errors import (
@@ -37,6 +38,7 @@ __all__ = [
     "AsyncRun",
     "AsyncStream",
     "AsyncView",
+    "CacheSnapshot",
     "Change",
     "Changes",
     "Client",

@@ -12,9 +12,11 @@ from ._cluster import Cluster, Reply, Request
 from ._enclosing import enclosing, is_detached
 from ._errors import ConcordError, LeaseLost, closed
 from ._handles import HeldLock, Lease
-from ._leases import Keeper, KeptLease, Tenure, while_alive
+from ._keeper import Keeper
+from ._leases import KeptLease, Tenure, while_alive
 from ._runtime import Runtime, runtime
 from ._settings import Settings
+from ._subscriptions import Multiplexer
 from ._values import Fence, checked_path
 
 T = TypeVar("T")
@@ -27,6 +29,7 @@ class Session:
     def __init__(self, settings: Settings, owner: Runtime) -> None:
         self.cluster = Cluster(settings, owner)
         self.keeper = Keeper(self.cluster)
+        self.multiplexer = Multiplexer(self.cluster)
         # Ends the streams and registrations when the client is closed.
         self.closers: set[Callable[[], object]] = set()
 
@@ -180,7 +183,10 @@ class Caller:
             done.add_done_callback(lease.writes.discard)
         try:
             await self._refuse_after_loss(named)
-            return await self.send(dataclasses.replace(request, headers=headers, is_write=True), parse)
+            result = await self.send(dataclasses.replace(request, headers=headers, is_write=True), parse)
+            for lease in self.leases:
+                lease.has_written = True
+            return result
         finally:
             done.set_result(None)
 

@@ -6,18 +6,22 @@ import inspect
 import sys
 import threading
 from collections.abc import Awaitable, Callable, Iterable
-from typing import Self, TypeVar, cast
+from typing import Self, TypeVar, cast, overload
 
-from . import _keys, _locks, _methods, _schedules, _services, _watches
+from . import _caches, _keys, _locks, _methods, _schedules, _services, _watches
 from ._blocks import AsyncBlock, Block
 from ._caller import Caller, Core, Session
-from ._errors import ConcordError, LeaseLost, Unavailable
+from ._elections import Campaign
+from ._errors import ConcordError
 from ._fenced import AsyncLock, AsyncRun, Lock, Run
 from ._runtime import logger
 from ._settings import TLS, AccessToken, File, Settings
+from ._trouble import Stopped
 from ._values import Duration, Value, seconds
 
 T = TypeVar("T")
+_AsyncWork = Callable[[AsyncLock], Awaitable[T]]
+_Stop = threading.Event | asyncio.Event
 
 
 class _Base:
@@ -61,7 +65,7 @@ class _Base:
 class Client(_Base):
     """A client for threads, which can all share one.
 
-    A forked child can go on using it, but inherits no lock, lease, registration or stream.
+    A forked child can go on using it, and its views, but inherits no lock, lease, registration or watch.
     """
 
     get = _methods.call(_keys.get)
@@ -80,23 +84,40 @@ class Client(_Base):
     register = _methods.block(_methods.giving(_services.Registration, _services.register))
     watch = _methods.stream(_watches.watch)
     follow = _methods.view(_watches.follow)
+    cache = _methods.view(_caches.cache)
     follow_holder = _methods.view(_watches.follow_holder)
     follow_instances = _methods.view(_watches.follow_instances)
 
-    def lead(self, path: str, work: Callable[[Lock], T], *, value: Value = None, ttl: Duration = 10) -> T:
+    @overload
+    def lead(self, path: str, work: Callable[[Lock], T], *, value: Value = None, ttl: Duration = 10) -> T: ...
+
+    @overload
+    def lead(
+        self, path: str, work: Callable[[Lock], T], *, value: Value = None, ttl: Duration = 10, stop: _Stop | None
+    ) -> T | None: ...
+
+    def lead(
+        self,
+        path: str,
+        work: Callable[[Lock], T],
+        *,
+        value: Value = None,
+        ttl: Duration = 10,
+        stop: _Stop | None = None,
+    ) -> T | None:
         """Campaigns for the lock, and calls `work` under it. After a loss, it campaigns and calls `work` again.
 
-        It returns what `work` returns while it still leads. Only an outage at the very start raises Unavailable.
+        It returns what `work` returns while it still leads, or None once `stop` is set and it does not lead. `work`
+        should watch that event too. Only an outage or a refusal at the very start is raised. Later ones are logged.
         """
         _check_function(work, may_be_async=False)
-        campaign = _Campaign()
-        while True:
-            with campaign, self.lock(path, value=value, ttl=ttl) as lock:
-                campaign.begin_term(lock)
+        campaign = Campaign(path, value, ttl, _is_set(stop))
+        while campaign.goes_on:
+            with campaign, Block(self._core, _methods.giving(Lock, campaign.win)) as lock:
+                campaign.begin_term(lock._tenure)
                 result = _not_async(work(lock))
-                campaign.end_term(lock)
-            if campaign.is_over:
-                return result
+                campaign.end_term(lock._tenure)
+        return result if campaign.has_result else None
 
     def run_once(
         self,
@@ -136,22 +157,27 @@ class Client(_Base):
         path: str,
         job: Callable[[Run], object],
         *,
-        cron: str,
+        every: Duration | str | None = None,
+        offset: Duration = 0,
+        cron: str | None = None,
         zone: _schedules.Zone | None = None,
         late: Duration | None = None,
         retry: bool = False,
         ttl: Duration | None = None,
-        stop: threading.Event | None = None,
+        stop: _Stop | None = None,
     ) -> None:
-        """Like `run_once` at each time that `cron` names, until `stop` is set or the client is closed.
+        """Like `run_once` for `every` period or each time of `cron`, until `stop` is set or the client is closed.
 
         After `stop`, a run that has begun or is just beginning ends and is recorded, whereas closing loses it. Outages
-        and the exceptions of `job` are logged, and do not end the call. A lasting refusal does.
+        and the exceptions of `job` are logged, and do not end the call. A refusal does only at the very start.
+
+        With `retry`, a failed run is tried again after a pause that doubles from 1 s to a minute, until `late` has
+        passed or the next run is due.
         """
         _check_function(job, may_be_async=False)
-        runs = _schedules.Job(path, _schedules.timetable(None, 0, cron, zone, late), retry, ttl, None)
-        is_stopped = (stop or threading.Event()).is_set
-        runs_until_stopped = _methods.block(_methods.giving(Run, runs.start_next_until))(self, is_stopped)
+        runs = _schedules.Job(path, _schedules.timetable(every, offset, cron, zone, late), retry, ttl, None)
+        is_stopped = _is_set(stop)
+        runs_until_stopped = _methods.block(_methods.giving(Run, runs.start_next))(self, is_stopped)
         while not (self._core.settings.is_closed or is_stopped()):
             with _Turn() as turn, runs_until_stopped as run:
                 turn.run = run
@@ -188,23 +214,31 @@ class AsyncClient(_Base):
     register = _methods.async_block(_methods.giving(_services.AsyncRegistration, _services.register))
     watch = _methods.async_stream(_watches.watch)
     follow = _methods.async_view(_watches.follow)
+    cache = _methods.async_view(_caches.cache)
     follow_holder = _methods.async_view(_watches.follow_holder)
     follow_instances = _methods.async_view(_watches.follow_instances)
 
+    @overload
+    async def lead(self, path: str, work: _AsyncWork[T], *, value: Value = None, ttl: Duration = 10) -> T: ...
+
+    @overload
     async def lead(
-        self, path: str, work: Callable[[AsyncLock], Awaitable[T]], *, value: Value = None, ttl: Duration = 10
-    ) -> T:
+        self, path: str, work: _AsyncWork[T], *, value: Value = None, ttl: Duration = 10, stop: _Stop | None
+    ) -> T | None: ...
+
+    async def lead(
+        self, path: str, work: _AsyncWork[T], *, value: Value = None, ttl: Duration = 10, stop: _Stop | None = None
+    ) -> T | None:
         """Like `Client.lead`. A loss cancels `work`."""
         _check_function(work, may_be_async=True)
-        campaign = _Campaign()
-        while True:
+        campaign = Campaign(path, value, ttl, _is_set(stop))
+        while campaign.goes_on:
             with campaign:
-                async with self.lock(path, value=value, ttl=ttl) as lock:
-                    campaign.begin_term(lock)
+                async with AsyncBlock(self._core, _methods.giving(AsyncLock, campaign.win)) as lock:
+                    campaign.begin_term(lock._tenure)
                     result = await _awaited(work(lock))
-                    campaign.end_term(lock)
-            if campaign.is_over:
-                return result
+                    campaign.end_term(lock._tenure)
+        return result if campaign.has_result else None
 
     async def run_once(
         self,
@@ -235,18 +269,20 @@ class AsyncClient(_Base):
         path: str,
         job: Callable[[AsyncRun], Awaitable[object]],
         *,
-        cron: str,
+        every: Duration | str | None = None,
+        offset: Duration = 0,
+        cron: str | None = None,
         zone: _schedules.Zone | None = None,
         late: Duration | None = None,
         retry: bool = False,
         ttl: Duration | None = None,
-        stop: asyncio.Event | None = None,
+        stop: _Stop | None = None,
     ) -> None:
         """Like `Client.run_each`. It also ends when the task is cancelled, which fails a run that is under way."""
         _check_function(job, may_be_async=True)
-        runs = _schedules.Job(path, _schedules.timetable(None, 0, cron, zone, late), retry, ttl, None)
-        is_stopped = (stop or asyncio.Event()).is_set
-        runs_until_stopped = _methods.async_block(_methods.giving(AsyncRun, runs.start_next_until))(self, is_stopped)
+        runs = _schedules.Job(path, _schedules.timetable(every, offset, cron, zone, late), retry, ttl, None)
+        is_stopped = _is_set(stop)
+        runs_until_stopped = _methods.async_block(_methods.giving(AsyncRun, runs.start_next))(self, is_stopped)
         while not (self._core.settings.is_closed or is_stopped()):
             with _Turn() as turn:
                 async with runs_until_stopped as run:
@@ -267,31 +303,6 @@ class AsyncClient(_Base):
         await self.close()
 
 
-class _Campaign:
-    """Surrounds each try for an election, and swallows the exceptions after which there is another."""
-
-    def __init__(self) -> None:
-        self.is_over = False
-        self._has_led = False
-        self._term: Lock | None = None
-
-    def __enter__(self) -> None:
-        self._term = None
-
-    def begin_term(self, lock: Lock) -> None:
-        self._has_led = True
-        self._term = lock
-
-    def end_term(self, lock: Lock) -> None:
-        """Work that has ended while it led is not repeated, even if the release then reveals a loss."""
-        self.is_over = not lock.lost
-
-    def __exit__(self, kind: object, raised: BaseException | None, traceback: object) -> bool:
-        if self._term is None:
-            return self._has_led and isinstance(raised, Unavailable)
-        return not self.is_over and isinstance(raised, LeaseLost) and self._term._tenure.was_lost
-
-
 class _Turn:
     """Surrounds each run of a repeated job, and logs its failure instead of raising it."""
 
@@ -302,9 +313,14 @@ class _Turn:
 
     def __exit__(self, kind: object, raised: BaseException | None, traceback: object) -> bool:
         if self.run and isinstance(raised, Exception):
-            logger.error("the run of %s for %s has failed", self.run.path, self.run.occurrence, exc_info=raised)
+            when = self.run.occurrence or self.run.period_start
+            logger.error("the run of %s for %s has failed", self.run.path, when, exc_info=raised)
             return True
-        return isinstance(raised, _schedules.NotDue) or (isinstance(raised, ConcordError) and raised.code == "closed")
+        return isinstance(raised, Stopped) or (isinstance(raised, ConcordError) and raised.code == "closed")
+
+
+def _is_set(stop: _Stop | None) -> Callable[[], bool]:
+    return stop.is_set if stop else lambda: False
 
 
 def _check_function(work: Callable[..., object], *, may_be_async: bool) -> None:

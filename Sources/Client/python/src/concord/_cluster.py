@@ -6,7 +6,6 @@ import json
 import logging
 import math
 import os
-import random
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
@@ -18,6 +17,7 @@ from ._errors import BY_CODE, ConcordError, Unavailable
 from ._http import Connection, Pool
 from ._runtime import Runtime, now
 from ._settings import Settings
+from ._trouble import backoff
 from ._values import Document, authority, milliseconds
 
 T = TypeVar("T")
@@ -207,8 +207,7 @@ class Backoff:
             cluster.runtime.log(logging.WARNING, "no member serves requests; still trying: %s", retry.error)
         if rest:
             return 0
-        longest = min(limits.BACKOFF_MIN * (1 << min(rounds, 10)), limits.BACKOFF_MAX)
-        return max(retry.after, random.uniform(longest / 2, longest))
+        return max(retry.after, backoff(rounds + 1, limits.BACKOFF_MIN, limits.BACKOFF_MAX))
 
 
 def as_retry(failure: Exception, pool: Pool) -> Retry:

@@ -63,6 +63,8 @@ class Compacted(ConcordError):
     """The history no longer has the revision."""
 
 
+NO_ROOM = ("no_space", "limit_exceeded")
+
 BY_CODE: dict[str, type[ConcordError]] = {
     "already_exists": AlreadyExists,
     "compacted": Compacted,
@@ -81,6 +83,11 @@ BY_CODE: dict[str, type[ConcordError]] = {
     "stale_token": Fenced,
     "unauthenticated": AccessDenied,
 }
+
+
+def is_turned_away(error: BaseException | None) -> bool:
+    """Whether the token was not accepted, or a proxy has answered. Neither says anything about the request itself."""
+    return isinstance(error, ConcordError) and (error.code == "unauthenticated" or error.code.startswith("http_"))
 
 
 def closed(subject: str = "the client") -> ConcordError:

@@ -8,6 +8,7 @@ from . import _limits as limits
 from ._errors import LeaseLost
 from ._leases import KeptLease
 from ._runtime import now
+from ._threads import Mailbox
 from ._values import Duration, Fence, seconds
 
 
@@ -52,8 +53,7 @@ class Lease:
     def wait_lost(self, timeout: Duration | None = None) -> bool:
         """Blocks the thread until the lease is lost or the timeout has passed, and returns whether it is lost."""
         deadline = now() + (math.inf if timeout is None else seconds(timeout, "timeout"))
-        # Unlike an Event, this queue has no lock for which the runtime could wait during a signal handler.
-        news: queue.SimpleQueue[None] = queue.SimpleQueue()
+        news: Mailbox[None] = Mailbox()
 
         def wake() -> None:
             news.put(None)

@@ -2,14 +2,15 @@
 
 import asyncio
 import contextlib
+import functools
 import ipaddress
 import re
 import socket
-import threading
 from typing import cast
 
 from . import _limits as limits
 from ._settings import TLS, Endpoint
+from ._threads import original, start_thread
 
 _STATUS = re.compile(rb"HTTP/1\.([01]) (\d{3})(?: .*)?")
 _LENGTH = re.compile(r"[0-9]{1,15}")
@@ -151,10 +152,9 @@ class Host:
         if not (lookup := self._lookup):
             lookup = asyncio.Event()
             # The loop's own executor refuses work once the main thread has ended, while other threads may hold locks.
-            arguments = (asyncio.get_running_loop(), lookup)
             self._lookup = lookup
             try:
-                threading.Thread(target=self._look_up, args=arguments, name="concord-lookup", daemon=True).start()
+                start_thread("concord-lookup", functools.partial(self._look_up, asyncio.get_running_loop(), lookup))
             except RuntimeError as error:  # The process is exiting, or has too many threads.
                 self._failure = str(error)
                 self._end_lookup(lookup)
@@ -167,7 +167,7 @@ class Host:
 
     def _look_up(self, loop: asyncio.AbstractEventLoop, lookup: asyncio.Event) -> None:
         try:
-            found = socket.getaddrinfo(self._name, None, type=socket.SOCK_STREAM)
+            found = original("socket", "getaddrinfo")(self._name, None, type=socket.SOCK_STREAM)
             self.addresses = sorted({str(entry[4][0]) for entry in found})
         except (OSError, ValueError) as error:
             self._failure = str(error)

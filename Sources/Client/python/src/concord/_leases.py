@@ -1,26 +1,19 @@
-"""Keeps leases alive, and tells their holders in time when that fails (docs/reference/lock-holders.md)."""
+"""Tells the holder of a lease in time when it is lost, and gives it up (docs/reference/lock-holders.md)."""
 
 import abc
 import asyncio
 import contextlib
-import functools
-import getpass
 import logging
-import math
-import os
-import socket
-import sys
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
-from urllib.parse import quote, urlencode
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 
 from . import _limits as limits
 from ._cluster import Cluster, Reply, Request
-from ._errors import ConcordError, LeaseLost, Unavailable, closed
+from ._errors import ConcordError, LeaseLost, Unavailable, is_turned_away
 from ._runtime import now
-from ._values import Fence, holder_of, milliseconds, take, url
+from ._values import Fence, holder_of, take, url
 
 _ENDED = "its block has ended"
-_RELEASED = "somebody else has released it"
+RELEASED = "somebody else has released it"
 
 
 class Tenure(abc.ABC):
@@ -77,6 +70,7 @@ class KeptLease(Tenure):
         self.lock: Fence | None = None
         self.confirmed = 0
         self.has_block = False
+        self.has_written = False
         # The program's writes that are under way. The end of the block waits briefly for them.
         self.writes: set[asyncio.Future[None]] = set()
         self.record_result: Callable[[bool], Awaitable[None]] | None = None
@@ -171,8 +165,8 @@ class KeptLease(Tenure):
         try:
             if self.lock:
                 request = Request("GET", url("locks", self.lock.lock), cluster=self.cluster_id)
-                if await self.cluster.send(request, _token, patience=self.patience) != self.lock.token:
-                    cause = _RELEASED
+                if await self.cluster.send(request, token_of, patience=self.patience) != self.lock.token:
+                    cause = RELEASED
         except ConcordError as error:
             cause = error.detail if isinstance(error, LeaseLost) else None
         if not cause:
@@ -207,8 +201,11 @@ class KeptLease(Tenure):
                 return None
             except ConcordError as error:
                 is_in_doubt = error.outcome_unknown = is_in_doubt or error.outcome_unknown
-                if not isinstance(error, Unavailable) or now() >= deadline or self.cluster.settings.is_closed:
+                may_pass = isinstance(error, Unavailable) or is_turned_away(error)
+                if not may_pass or now() + limits.BACKOFF_MAX >= deadline or self.cluster.settings.is_closed:
                     return error
+                if not isinstance(error, Unavailable):
+                    await asyncio.sleep(limits.BACKOFF_MAX)
 
 
 @contextlib.asynccontextmanager
@@ -238,160 +235,6 @@ async def while_alive(
             lease.listeners.discard(interrupt)
 
 
-class Keeper:
-    """Renews all leases of a client together, and watches their deadlines independently of the renewals."""
-
-    def __init__(self, cluster: Cluster) -> None:
-        self.cluster = cluster
-        self._leases: set[KeptLease] = set()
-        self._timer: asyncio.TimerHandle | None = None
-        # When the next renewal or cutoff is due.
-        self._due = math.inf
-        # Looking the user up can block, so it happens here, on the program's thread.
-        self._headers = {"Concord-Process": _process()}
-
-    async def grant(self, ttl: float, timeout: float = math.inf) -> KeptLease:
-        body = {"ttl": milliseconds(ttl)}
-        request = Request("POST", "/v1/leases", body=body, headers=self._headers, is_write=True)
-        deadline = now() + min(timeout, self.cluster.settings.timeout)
-        while True:
-            lease = await self._grant_once(request, ttl, deadline)
-            if self.cluster.settings.is_closed:
-                lease.abandon()
-                raise closed()
-            # An answer that came after an outage leaves too little time for the first renewal.
-            if now() < lease.sent + ttl / 2:
-                self._leases.add(lease)
-                lease.listeners.add(functools.partial(self._leases.discard, lease))
-                self._look_at(lease.sent + ttl / 3)
-                return lease
-            # This one owns nothing and soon expires. Revoking it would only add to the work of a slow cluster.
-            if now() >= deadline:
-                raise Unavailable("timeout", "the cluster took more than half of the TTL to grant a lease")
-
-    async def _grant_once(self, request: Request, ttl: float, deadline: float) -> KeptLease:
-        if self.cluster.settings.is_closed:
-            raise closed()
-        sent = now()
-        try:
-            return await self.cluster.send(
-                request, lambda it: KeptLease(self.cluster, ttl, sent, it), timeout=deadline - sent, patience=ttl / 10
-            )
-        except ConcordError as error:
-            # A lease that nobody knows of owns nothing.
-            error.outcome_unknown = False
-            raise
-
-    def close(self) -> None:
-        """Revokes nothing, because the work under the leases may still be going on."""
-        for lease in self._leases:
-            lease.lose("the client was closed", is_news=False)
-
-    def _look_at(self, due: float) -> None:
-        if due < self._due:
-            self._due = due
-            self._sleep()
-
-    def _sleep(self) -> None:
-        if self._timer:
-            self._timer.cancel()
-        self._timer = self.cluster.runtime.loop.call_later(min(self._due - now(), limits.KEEPER_TICK), self._wake)
-
-    def _wake(self) -> None:
-        if now() >= self._due or not self._leases:
-            self._leases -= {lease for lease in self._leases if lease.failure()}
-            for batch in self._due_batches():
-                for lease in batch:
-                    lease.is_renewing = True
-                self.cluster.runtime.spawn(self._renew(batch))
-            times = (it.cutoff if it.is_renewing else it.sent + it.ttl / 3 for it in self._leases)
-            self._due = min(times, default=math.inf)
-        if self._leases:
-            self._sleep()
-
-    def _due_batches(self) -> Iterator[list[KeptLease]]:
-        """Leases that are half due join the others, so that they come to share one request.
-
-        Renewals that the cluster logs go apart from the rest, which succeed even while its disks stall.
-        """
-        time = now()
-        groups: dict[tuple[str | None, bool], list[KeptLease]] = {}
-        for lease in self._leases:
-            if not lease.is_renewing and time >= lease.sent + lease.ttl / 6:
-                is_logged = not lease.was_renewed or lease.ttl > limits.UNLOGGED_TTL_MAX
-                groups.setdefault((lease.cluster_id, is_logged), []).append(lease)
-        for group in groups.values():
-            if any(time >= lease.sent + lease.ttl / 3 for lease in group):
-                for start in range(0, len(group), limits.RENEWALS_PER_REQUEST):
-                    yield group[start : start + limits.RENEWALS_PER_REQUEST]
-
-    async def _renew(self, batch: list[KeptLease]) -> None:
-        def parse(reply: Reply) -> list[int | str]:
-            results = {result["lease"]: result for result in reply.document["leases"]}
-            found = (results[lease.id] for lease in batch)
-            return [take(it, "code", str) if "code" in it else take(it, "revision", int) for it in found]
-
-        body = {"leases": [lease.id for lease in batch]}
-        request = Request("POST", "/v1/leases/keepalive", body=body, cluster=batch[0].cluster_id, is_renewal=True)
-        sent = now()
-        results = await self._ask(batch, request, parse)
-        for index, lease in enumerate(batch):
-            result = results[index] if results else None
-            if isinstance(result, str):
-                lease.lose(f"it was revoked or evicted, has expired, or is no longer this token's ({result})")
-            elif result is not None and lease.lock and result > lease.confirmed:
-                self.cluster.runtime.spawn(self._confirm(lease, lease.lock, sent, result))
-                continue
-            elif result is not None:
-                lease.renew(sent, result)
-            self._rest(lease)
-
-    async def _confirm(self, lease: KeptLease, lock: Fence, sent: float, revision: int) -> None:
-        """Something that the lease owns has changed, so the renewal counts only if the lock is still held."""
-        request = Request("GET", url("locks", lock.lock), cluster=lease.cluster_id, is_renewal=True)
-        tokens = await self._ask([lease], request, lambda reply: [_token(reply)])
-        if tokens == [lock.token]:
-            lease.confirmed = revision
-            lease.renew(sent, revision)
-        elif tokens:
-            lease.lose(_RELEASED)
-        self._rest(lease)
-
-    async def _ask(
-        self, batch: list[KeptLease], request: Request, parse: Callable[[Reply], list[int | str]]
-    ) -> list[int | str] | None:
-        # The attempts end a little before the first cutoff, so that the loss can name their failure.
-        patience = min(lease.patience for lease in batch)
-        left = min(lease.cutoff for lease in batch) - now()
-        try:
-            timeout = min(max(left - 0.02, 0.02), limits.CALL_MAX)
-            return await self.cluster.send(request, parse, timeout=timeout, patience=patience)
-        except Unavailable as error:
-            for lease in batch:
-                lease.obstacle = lease.obstacle or str(error)
-        except ConcordError as error:
-            for lease in batch:
-                lease.lose(str(error))
-        return None
-
-    def _rest(self, lease: KeptLease) -> None:
-        lease.is_renewing = False
-        self._look_at(lease.sent + lease.ttl / 3)
-
-
-def _token(lock: Reply) -> int:
+def token_of(lock: Reply) -> int:
     holder = holder_of(lock.document)
     return holder.token if holder else 0
-
-
-def _process() -> str:
-    """Tells operators who holds a lock. Arguments are left out, because they can contain secrets."""
-    try:
-        user = getpass.getuser()
-    except (KeyError, OSError):
-        user = str(os.getuid())
-    program = os.path.basename(sys.argv[0] if sys.argv and sys.argv[0][:1] not in "-" else sys.executable or "python")
-    fields = {"host": socket.gethostname(), "pid": str(os.getpid()), "user": user, "program": program}
-    # Three bytes for each keep the header within its 1,024.
-    texts = {name: "".join(filter(str.isprintable, text)).encode()[:100] for name, text in fields.items()}
-    return urlencode({name: it.decode(errors="ignore") for name, it in texts.items() if it}, quote_via=quote)

@@ -18,6 +18,9 @@ REPLY_GRACE = 0.5
 # The pause after a round of failures doubles from the first to the second.
 BACKOFF_MIN = 0.02
 BACKOFF_MAX = 1.0
+# The same for work that goes on after a refusal, which members log.
+REFUSAL_PAUSE_MIN = 0.2
+REFUSAL_PAUSE_MAX = 3.0
 # Failures that last longer than an election are logged as an outage.
 OUTAGE_MIN = 2.0
 
@@ -61,11 +64,27 @@ CALENDAR_PAUSE_MAX = 600.0
 # For the last such time it asks this often, in case a new leader has another clock.
 CALENDAR_NEAR_PAUSE = 20.0
 CALENDAR_ERROR_PAUSE = 5.0
+# A calendar's occurrence may start for this long, unless the job names another time. The members use the same.
+CALENDAR_LATE = 3600.0
+# The pause before a failed run is tried again doubles from the first to the second.
+RERUN_PAUSE_MIN = 1.0
+RERUN_PAUSE_MAX = 60.0
 
 # Members send a line this often on an idle stream. Three missing lines mean that the connection is dead.
 PROGRESS = 2.0
 # The updates that wait for a slow reader. Then the watch stops reading, and later resumes.
 UPDATES_MAX = 64
+# The members take 100 watches and 64 KiB in one request. The rest of those bytes is for the fields around the paths.
+SHARED_WATCHES_MAX = 100
+SHARED_PATH_BYTES_MAX = 50_000
+# Keys that are followed within this time are requested together.
+SHARE_GATHER = 0.002
+# How long streams that work stay apart before they are merged, and how long after a merged one was refused.
+MERGE_PAUSE = 0.1
+MERGE_PAUSE_AFTER_SPLIT = 5.0
+CACHE_BYTES_MAX = 256 << 20
+# A revision copies only the buckets of a cache that it changes.
+CACHE_BUCKETS = 256
 PORT_POLL = 0.1
 # Most servers listen within this time, so a longer wait suggests a wrong port.
 PORT_REMINDER = 30.0

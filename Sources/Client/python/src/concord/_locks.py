@@ -8,7 +8,7 @@ from typing import TypeVar
 from . import _limits as limits
 from ._caller import Caller
 from ._cluster import Reply, Request
-from ._errors import LeaseLost, LockTimeout, Unavailable
+from ._errors import ConcordError, LeaseLost, LockTimeout, Unavailable
 from ._handles import Lease
 from ._leases import KeptLease, while_alive
 from ._runtime import now
@@ -44,16 +44,7 @@ async def lock(
     `value` is published to `holder`. `ttl` is how long the lock outlasts a crash. After `wait`, this raises
     LockTimeout, or Unavailable in an outage; 0 tries once. Without it, only a cluster that never answers ends the wait.
     """
-    contender = Contender(caller, path, ttl, wait)
-
-    async def acquire(kept: KeptLease) -> KeptLease:
-        token = await contender.claim(kept, value, contender.deadline)
-        if token is None:
-            raise LockTimeout("lock_timeout", f"somebody else holds {path}")
-        kept.hold(path, token)
-        return kept
-
-    return await contender.run(acquire)
+    return await Contender(caller, path, ttl, wait).acquire(value)
 
 
 async def holder(caller: Caller, /, path: str) -> Holder | None:
@@ -69,10 +60,23 @@ class Contender:
         if any(it.lock and it.lock.lock == path and not it.failure() for it in caller.leases):
             raise RuntimeError(f"an enclosing block holds {path}, so this one would wait for ever")
         self._caller = caller
+        self._path = path
         self._ttl = seconds(ttl, "ttl", least=0.001)
         self._tries_once = wait is not None and seconds(wait, "wait") == 0
         self.deadline = math.inf if wait is None else now() + seconds(wait, "wait")
         self.may_start_over = True
+        # Whether the cluster has granted the lock, or has said that somebody else holds it.
+        self.was_admitted = False
+
+    async def acquire(self, value: Value) -> KeptLease:
+        async def attempt(kept: KeptLease) -> KeptLease:
+            token = await self.claim(kept, value, self.deadline)
+            if token is None:
+                raise LockTimeout("lock_timeout", f"somebody else holds {self._path}")
+            kept.hold(self._path, token)
+            return kept
+
+        return await self.run(attempt)
 
     async def run(self, attempt: Callable[[KeptLease], Awaitable[T]]) -> T:
         has_reached_cluster = False
@@ -98,6 +102,9 @@ class Contender:
                         unknown = not self.may_start_over
                         raise Unavailable(error.code, error.detail, outcome_unknown=unknown) from None
                     await asyncio.sleep(limits.BACKOFF_MIN)
+                except ConcordError:
+                    kept.abandon()
+                    raise
                 else:
                     kept.has_block = True
                     return result
@@ -116,8 +123,10 @@ class Contender:
         while True:
             try:
                 if (token := await self._ask(kept, value, wait, deadline)) is not None:
+                    self.was_admitted = True
                     return token
             except LockTimeout:
+                self.was_admitted = True
                 if now() >= deadline:
                     return None
             except Unavailable:

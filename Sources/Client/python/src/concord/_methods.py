@@ -7,8 +7,8 @@ from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar
 
 from ._blocks import AsyncBlock, Block, H
 from ._caller import Caller, Core
+from ._feeds import Feed
 from ._streams import AsyncStream, AsyncView, Stream, View
-from ._watches import Feed
 
 
 class HasCore(Protocol):

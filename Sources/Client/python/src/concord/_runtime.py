@@ -8,14 +8,13 @@ import logging
 import os
 import queue
 import selectors
-import signal
 import sys
-import threading
 import time
 from collections.abc import Callable, Coroutine
 from typing import Any, Generic, TypeVar
 
 from . import _limits as limits
+from ._threads import Mailbox, original, start_thread
 
 T = TypeVar("T")
 
@@ -62,28 +61,23 @@ class _Errand(Generic[T]):
             self._work.close()
 
 
-def _start_thread(name: str, work: Callable[[], None]) -> threading.Thread:
-    """The thread blocks signals, so that they reach a thread of the program that waits for them."""
-    crashes = {signal.SIGSEGV, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGABRT}
-    mask = signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals() - crashes)
-    try:
-        thread = threading.Thread(target=work, name=name, daemon=True)
-        thread.start()
-    finally:
-        signal.pthread_sigmask(signal.SIG_SETMASK, mask)
-    return thread
+class _Selector(selectors.PollSelector):
+    """A forked child would share an epoll instance, and remove the parent's sockets from it when it cleans up."""
+
+    @staticmethod
+    def _selector_cls() -> object:
+        return original("select", "poll")()
 
 
 class Runtime:
     def __init__(self) -> None:
         self.pid: int | None = os.getpid()
-        # A forked child would share an epoll instance, and remove the parent's sockets from it when it cleans up.
-        self.loop = asyncio.SelectorEventLoop(selectors.PollSelector())
+        self.loop = asyncio.SelectorEventLoop(_Selector())
         self._tasks: set[asyncio.Task[Any]] = set()
         self._owed: set[asyncio.Task[Any]] = set()
-        self._records: queue.SimpleQueue[logging.LogRecord | threading.Event] = queue.SimpleQueue()
-        self._thread = _start_thread("concord", self.loop.run_forever)
-        _start_thread("concord-log", self._handle_records)
+        self._records: queue.SimpleQueue[logging.LogRecord | Mailbox[None]] = original("queue", "SimpleQueue")()
+        self._thread = start_thread("concord", self.loop.run_forever)
+        start_thread("concord-log", self._handle_records)
 
     @property
     def is_inherited(self) -> bool:
@@ -93,14 +87,14 @@ class Runtime:
     @property
     def can_be_awaited(self) -> bool:
         """A finalizer can run on the runtime's own thread, or after the interpreter has stopped that."""
-        return not sys.is_finalizing() and threading.get_ident() != self._thread.ident
+        return not sys.is_finalizing() and original("_thread", "get_ident")() != self._thread
 
     def run(self, work: Coroutine[Any, Any, T], timeout: float | None = None) -> T:
         """Blocks another thread until `work` has ended. An interruption or the timeout (`queue.Empty`) cancels it."""
         if not self.can_be_awaited:
             work.close()
             raise RuntimeError(_IN_FINALIZER)
-        done: queue.SimpleQueue[asyncio.Task[T]] = queue.SimpleQueue()
+        done: Mailbox[asyncio.Task[T]] = Mailbox()
         errand = _Errand(work, done.put)
         try:
             self.post(errand.start)
@@ -157,8 +151,8 @@ class Runtime:
     def _handle_records(self) -> None:
         while True:
             record = self._records.get()
-            if isinstance(record, threading.Event):
-                record.set()
+            if isinstance(record, Mailbox):
+                record.put(None)
             else:
                 with contextlib.suppress(Exception):
                     logger.handle(record)
@@ -166,14 +160,18 @@ class Runtime:
     def finish(self) -> None:
         with contextlib.suppress(queue.Empty):
             self.run(self.settle(), limits.EXIT_WAIT)
-        flushed = threading.Event()
+        self.flush_log(limits.EXIT_WAIT)
+
+    def flush_log(self, timeout: float) -> None:
+        flushed: Mailbox[None] = Mailbox()
         self._records.put(flushed)
-        flushed.wait(limits.EXIT_WAIT)
+        with contextlib.suppress(queue.Empty):
+            flushed.get(timeout)
 
 
 # The last one may be this process's. Those of its ancestors stay, so that nothing of theirs is finalized here.
 _runtimes: list[Runtime] = []
-_starting = threading.RLock()
+_starting = original("_thread", "RLock")()
 
 
 def runtime() -> Runtime:
@@ -187,7 +185,7 @@ def runtime() -> Runtime:
 
 def _after_fork() -> None:
     global _starting
-    _starting = threading.RLock()
+    _starting = original("_thread", "RLock")()
     # A descendant can get the id of an ancestor that has exited.
     for inherited in _runtimes:
         inherited.pid = None

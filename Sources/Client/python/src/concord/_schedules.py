@@ -1,6 +1,7 @@
 """Starts the runs of a scheduled job, and records their results."""
 
 import asyncio
+import contextlib
 import logging
 import math
 import time
@@ -11,14 +12,17 @@ from datetime import UTC, datetime, tzinfo
 from . import _limits as limits
 from ._caller import Caller
 from ._cluster import Cluster, Reply, Request
-from ._errors import ConcordError, Unavailable, closed
+from ._errors import NO_ROOM, ConcordError, Unavailable, closed, is_turned_away
 from ._leases import KeptLease, while_alive
 from ._locks import Contender
 from ._runtime import now
+from ._trouble import Trouble, backoff, until_stopped
 from ._values import Document, Duration, Fence, milliseconds, seconds, take, url
 
 Zone = str | tzinfo
-_NO_ROOM = ("no_space", "limit_exceeded")
+
+# The jobs that a test has made due, by endpoint and path, until their run starts. Each mark is a new object.
+overdue: dict[tuple[str, str], object] = {}
 
 
 class NotDue(Exception):
@@ -32,8 +36,9 @@ class _Answer:
     occurrence: str | None
     start: datetime
     end: datetime
-    lead: float
-    """The seconds until the start, by the leader's clock."""
+    begins_at: float
+    """When the leader's clock shows `start`, in the time of `now`."""
+    ends_at: float
     wait: float
     """If the run is blocked, the seconds in which it can still start. Otherwise, those until the next is due."""
     has_conflict: bool
@@ -54,7 +59,7 @@ def timetable(
         length = period if isinstance(period, str) else milliseconds(seconds(period, "period"))
         return {"period": length, "offset": milliseconds(shift) if shift else None}
     if period is not None or shift or cron is None:
-        raise ValueError("give either period, with an optional offset, or cron, with an optional zone and late")
+        raise ValueError("give either a period, with an optional offset, or cron, with an optional zone and late")
     # A ZoneInfo prints as its name.
     named = None if zone is None else str(zone)
     fields = {"cron": cron, "zone": named, "late": None if late is None else milliseconds(seconds(late, "late"))}
@@ -70,8 +75,16 @@ class Job:
         self._path = path
         self._fields = {**fields, "retry": retry}
         self._is_calendar = "cron" in fields
+        self._late = math.inf
+        if self._is_calendar:
+            self._late = int(fields["late"].removesuffix("ms")) / 1000 if "late" in fields else limits.CALENDAR_LATE
         self._ttl = ttl if ttl is not None else limits.CALENDAR_TTL if self._is_calendar else 10
         self._wait = wait
+        self._has_worked = False
+        # This caller's last run, and how many tries at it have had no recorded success.
+        self._last: _Answer | None = None
+        self._failures_count = 0
+        self._mark: object = None
 
     async def start_once(self, caller: Caller) -> Started:
         """Waits for an occurrence if the call is slightly early. Raises NotDue."""
@@ -81,38 +94,83 @@ class Job:
             if outcome.outcome != "early" or awaited not in (None, outcome.occurrence):
                 raise NotDue
             awaited = outcome.occurrence
-            await _pause(caller, outcome.wait)
+            await self._pause(caller, outcome.wait)
         return outcome
 
-    async def start_next(self, caller: Caller) -> Started:
-        """Waits, through any outage, for an occurrence that nobody has started and this caller has not tried."""
+    async def start_next(self, caller: Caller, is_stopped: Callable[[], bool]) -> Started:
+        """Waits for a run that is due. Raises Stopped, unless a run may have been recorded by then."""
+
+        def may_stop() -> bool:
+            return is_stopped() and (not self._contender or self._contender.may_start_over)
+
+        self._contender = None
+        started = await until_stopped(self._start_next(caller), may_stop)
+        is_repeated = self._last is not None and self._last.start == started.answer.start
+        self._failures_count = self._failures_count + 1 if is_repeated else 1
+        self._last = started.answer
+        return started
+
+    async def _start_next(self, caller: Caller) -> Started:
+        trouble = Trouble(caller.cluster.runtime, f"the job {self._path}")
+        await self._rest(caller)
         while True:
             try:
-                outcome = await self._try(caller)
+                skip = await self._look(caller) if self._is_calendar else None
+                outcome = skip or await self._try(caller)
             except ConcordError as error:
-                if not (isinstance(error, Unavailable) or error.code in ("conflict", *_NO_ROOM)):
+                caller.check()
+                may_pass = self._has_worked or isinstance(error, Unavailable) or error.code in ("conflict", *NO_ROOM)
+                if not may_pass or error.code == "closed":
                     raise
-                caller.cluster.runtime.log(logging.WARNING, "cannot start %s; still trying: %s", self._path, error)
-                await _pause(caller, limits.CALENDAR_ERROR_PAUSE)
+                self._contender = None
+                await self._pause(caller, trouble.note(error))
                 continue
+            trouble.end()
             if isinstance(outcome, Started):
-                self._fields["after_ms"] = round(outcome.answer.start.timestamp() * 1000)
                 return outcome
-            if outcome.outcome != "blocked":
-                await _pause(caller, outcome.wait)
+            if outcome.outcome == "blocked":
+                await self._pause(caller, limits.BACKOFF_MAX if outcome.wait else limits.CALENDAR_ERROR_PAUSE)
             else:
-                await _pause(caller, limits.BACKOFF_MAX if outcome.wait else limits.CALENDAR_ERROR_PAUSE)
+                await self._pause(caller, outcome.wait if self._is_calendar else outcome.ends_at - now())
 
-    async def start_next_until(self, caller: Caller, is_stopped: Callable[[], bool]) -> Started:
-        """Like `start_next`, but raises NotDue once it is stopped, unless a run may have been recorded by then."""
-        starting = asyncio.create_task(self.start_next(caller))
-        try:
-            while not (await asyncio.wait([starting], timeout=limits.KEEPER_TICK))[0]:
-                if is_stopped() and (not self._contender or self._contender.may_start_over):
-                    raise NotDue
-            return starting.result()
-        finally:
-            starting.cancel()
+    async def _rest(self, caller: Caller) -> None:
+        """Backs off after a run that is to be tried again. Otherwise it leaves that run's time behind."""
+        if not (last := self._last):
+            return
+        due = last.ends_at
+        if self._fields["retry"] and self._failures_count:
+            again = now() + backoff(self._failures_count, limits.RERUN_PAUSE_MIN, limits.RERUN_PAUSE_MAX)
+            if self._mark or again < last.begins_at + self._late:
+                due = min(due, again)
+        if due == last.ends_at and self._is_calendar:
+            self._fields["after_ms"] = round(last.start.timestamp() * 1000)
+        else:
+            await self._pause(caller, due - now())
+
+    async def _pause(self, caller: Caller, duration: float) -> None:
+        """Returns sooner if the wall clock jumps, and to let a calendar's job ask again, which writes nothing."""
+        if self._is_calendar:
+            far = max(duration - limits.CALENDAR_PAUSE_MAX, limits.CALENDAR_NEAR_PAUSE)
+            duration = min(duration, far, limits.CALENDAR_PAUSE_MAX)
+        end = now() + max(duration, limits.BACKOFF_MIN)
+        drift = time.time() - now()
+        async with caller.until_lost():
+            while (left := end - now()) > 0 and abs(time.time() - now() - drift) < 1:
+                await asyncio.sleep(min(left, limits.KEEPER_TICK))
+                if caller.core.settings.is_closed:
+                    raise closed()
+                if overdue.get(self._key(caller.cluster), self._mark) is not self._mark:
+                    return
+
+    def _key(self, cluster: Cluster) -> tuple[str, str]:
+        return str(cluster.settings.endpoints[0]), self._path
+
+    def _body(self, cluster: Cluster) -> Document:
+        self._mark = overdue.get(self._key(cluster))
+        if self._mark and self._is_calendar:
+            self._fields.pop("after_ms", None)
+            return {**self._fields, "late": "366d", "time_ms": round(time.time() * 1000)}
+        return {**self._fields, "time_ms": round(time.time() * 1000)}
 
     async def _try(self, caller: Caller) -> Started | _Answer:
         """One request takes the lock and records the run. If the lock is held, this waits for it and asks again."""
@@ -132,16 +190,18 @@ class Job:
             if answer.token is None:
                 return kept, answer
             fence = kept.hold(self._path, answer.token)
-            kept.record_result = lambda succeeded: _record(kept, fence, succeeded)
-            await asyncio.sleep(min(answer.lead, limits.EARLY_MAX))
+            kept.record_result = lambda succeeded: self._record(kept, fence, succeeded)
+            overdue.pop(self._key(kept.cluster), None)
+            await asyncio.sleep(min(answer.begins_at - now(), limits.EARLY_MAX))
             return Started(kept, answer)
 
         try:
             outcome = await contender.run(attempt)
         except ConcordError as error:
-            may_ask = self._is_calendar and not self._fields.get("for") and not error.outcome_unknown
-            if may_ask and error.code in _NO_ROOM and (skip := await self._find_nothing_due(caller)):
-                return skip
+            if self._is_calendar and error.code in NO_ROOM and not error.outcome_unknown:
+                with contextlib.suppress(ConcordError):
+                    if skip := await self._look(caller):
+                        return skip
             raise
         if isinstance(outcome, Started):
             return outcome
@@ -150,18 +210,16 @@ class Job:
         await asyncio.wait([kept.revoke()], timeout=limits.RELEASE_WAIT)
         return answer
 
-    async def _find_nothing_due(self, caller: Caller) -> _Answer | None:
-        """Asks without a lease, which starts nothing and needs no room in the state."""
-        body = {**self._fields, "time_ms": round(time.time() * 1000)}
-        request = Request("POST", url("schedules", self._path), body=body, is_write=True)
-        try:
-            answer = await caller.cluster.send(request, _answer, timeout=limits.START_MAX)
-        except ConcordError:
-            return None
-        self._warn(caller.cluster, answer)
+    async def _look(self, caller: Caller) -> _Answer | None:
+        """Returns None if an occurrence is due. Without a lease, this takes no revision and no room in the state."""
+        request = Request("POST", url("schedules", self._path), body=self._body(caller.cluster))
+        answer = await caller.cluster.send(request, _answer, timeout=limits.START_MAX)
+        self._note(caller.cluster, answer)
         return None if answer.outcome == "blocked" else answer
 
-    def _warn(self, cluster: Cluster, answer: _Answer) -> None:
+    def _note(self, cluster: Cluster, answer: _Answer) -> None:
+        # A due run has yet to show that the token may get a lease.
+        self._has_worked = self._has_worked or answer.outcome != "blocked"
         if answer.has_conflict:
             cluster.runtime.log(logging.WARNING, "two different schedules share the lock %s", self._path)
         if name := answer.passed_over:
@@ -169,7 +227,7 @@ class Job:
 
     async def _ask(self, contender: Contender, kept: KeptLease) -> _Answer:
         while True:
-            body = {**self._fields, "lease": kept.id, "time_ms": round(time.time() * 1000)}
+            body = {**self._body(kept.cluster), "lease": kept.id}
             request = Request("POST", url("schedules", self._path), body=body, cluster=kept.cluster_id, is_write=True)
             # If this lease may have started the run, another would be skipped as if somebody else did the work.
             was_certain = contender.may_start_over
@@ -184,8 +242,25 @@ class Job:
                     raise
                 continue
             contender.may_start_over = answer.token is None
-            self._warn(kept.cluster, answer)
+            self._note(kept.cluster, answer)
             return answer
+
+    async def _record(self, kept: KeptLease, fence: Fence, succeeded: bool) -> None:
+        """Tries for as long as the lease lasts."""
+        body = {"lease": kept.id, "token": fence.token, "succeeded": succeeded}
+        request = Request("PATCH", url("schedules", fence.lock), body=body, cluster=kept.cluster_id, is_write=True)
+        trouble = Trouble(kept.cluster.runtime, f"the result of {self._path}")
+        async with while_alive([kept]):
+            while True:
+                try:
+                    await kept.cluster.send(request, lambda _: None, patience=kept.patience)
+                    break
+                except ConcordError as error:
+                    if not (isinstance(error, Unavailable) or is_turned_away(error)):
+                        raise kept.error(f"the result could not be recorded: {error}") from None
+                    await asyncio.sleep(trouble.note(error))
+        if succeeded:
+            self._failures_count = 0
 
 
 def _answer(reply: Reply) -> _Answer:
@@ -199,34 +274,9 @@ def _answer(reply: Reply) -> _Answer:
         occurrence=document.get("occurrence"),
         start=datetime.fromtimestamp(start, UTC),
         end=datetime.fromtimestamp(end, UTC),
-        lead=start - leader_time,
+        begins_at=now() + start - leader_time,
+        ends_at=now() + end - leader_time,
         wait=take(document, "wait_ms", int) / 1000 if "wait_ms" in document else rest_of_period,
         has_conflict=bool(document.get("conflict")),
         passed_over=document.get("passed_over"),
     )
-
-
-async def _pause(caller: Caller, duration: float) -> None:
-    """Waits for a time of the calendar. It returns sooner to let the caller ask again, and if the wall clock jumps."""
-    longest = min(max(duration - limits.CALENDAR_PAUSE_MAX, limits.CALENDAR_NEAR_PAUSE), limits.CALENDAR_PAUSE_MAX)
-    end = now() + min(max(duration, limits.BACKOFF_MIN), longest)
-    drift = time.time() - now()
-    async with caller.until_lost():
-        while (left := end - now()) > 0 and abs(time.time() - now() - drift) < 1:
-            await asyncio.sleep(min(left, 1))
-            if caller.core.settings.is_closed:
-                raise closed()
-
-
-async def _record(kept: KeptLease, fence: Fence, succeeded: bool) -> None:
-    """Tries for as long as the lease lasts."""
-    body = {"lease": kept.id, "token": fence.token, "succeeded": succeeded}
-    request = Request("PATCH", url("schedules", fence.lock), body=body, cluster=kept.cluster_id, is_write=True)
-    async with while_alive([kept]):
-        while True:
-            try:
-                return await kept.cluster.send(request, lambda _: None, patience=kept.patience)
-            except Unavailable:
-                continue
-            except ConcordError as error:
-                raise kept.error(f"the result could not be recorded: {error}") from None

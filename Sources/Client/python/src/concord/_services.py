@@ -9,10 +9,11 @@ from urllib.parse import quote
 from . import _limits as limits
 from ._caller import Caller, Core, Session
 from ._cluster import Request
-from ._errors import ConcordError, Conflict, LeaseLost, Unavailable, closed
+from ._errors import NO_ROOM, ConcordError, Conflict, LeaseLost, Unavailable, closed
 from ._http import Host
 from ._leases import KeptLease, Tenure, while_alive
 from ._runtime import now
+from ._trouble import Trouble
 from ._values import Document, Duration, Instance, authority, instances_of, seconds, take
 
 
@@ -52,8 +53,9 @@ async def register(
     With `wait_for_port`, it is registered once its port accepts connections, so the block may start the server. At the
     end it is unlisted, and removed after `drain`. The server should serve until then, for callers with old lists.
 
-    A refusal, such as Conflict after another process has taken the id over, cancels an asyncio task, and is raised by
-    `check` and by the end of the block. `ttl` is how long the instance stays listed after a crash.
+    A refusal of the first registration, or Conflict after another process has taken the id over, cancels an asyncio
+    task, and is raised by `check` and by the end of the block. Other refusals are logged and outlasted. `ttl` is how
+    long the instance stays listed after a crash.
     """
     if isinstance(tags, str):
         raise TypeError("tags must be a collection of strings, not one string")
@@ -105,7 +107,7 @@ class Registrar(Tenure):
         self._sent_under: KeptLease | None = None
         self._listed_under: KeptLease | None = None
         self._refusal: ConcordError | None = None
-        self._is_obstructed = False
+        self._trouble = Trouble(self.cluster.runtime, f"the registration of {id} of {service}")
         self._draining: asyncio.Task[None] | None = None
         self._task = self.cluster.runtime.spawn(self._run())
         session.closers.add(self._close)
@@ -129,11 +131,16 @@ class Registrar(Tenure):
             except ConcordError as error:
                 if isinstance(error, LeaseLost) and self._lease:
                     self._lease.lose(error.detail)
-                elif not isinstance(error, Unavailable) and error.code not in ("no_space", "limit_exceeded"):
+                elif self._is_final(error):
                     self._log(logging.ERROR, f"cannot be registered: {error}")
                     return self._fail(error)
-                self._report_obstacle(f"may not be registered; still trying: {error}")
-                await asyncio.sleep(limits.PORT_POLL if isinstance(error, LeaseLost) else limits.BACKOFF_MAX)
+                await asyncio.sleep(self._trouble.note(error))
+
+    def _is_final(self, error: ConcordError) -> bool:
+        """Once the instance has been registered, only a successor ends that."""
+        if isinstance(error, Conflict) or error.code == "closed":
+            return True
+        return not (self._listed_under or isinstance(error, Unavailable) or error.code in NO_ROOM)
 
     async def _keep(self, lease: KeptLease) -> None:
         """Registers again after every change by somebody else, which repairs a removal and reveals a takeover."""
@@ -144,9 +151,9 @@ class Registrar(Tenure):
             known = await self.cluster.send(
                 request, lambda reply: take(reply.document, "revision", int), patience=lease.patience
             )
-            if self._is_obstructed or not self._listed_under:
+            if not self._listed_under:
                 self._log(logging.INFO, "is registered")
-            self._is_obstructed = False
+            self._trouble.end()
             self._listed_under = lease
             self.has_tried.set()
             known = max(known, lease.revision)
@@ -173,7 +180,7 @@ class Registrar(Tenure):
         while not await self._is_listening():
             self.has_tried.set()
             if now() >= reminder:
-                self._report_obstacle("is not registered, because its port accepts no connections")
+                self._trouble.note(ConcordError("port_closed", "its port accepts no connections"))
             await asyncio.sleep(limits.PORT_POLL)
 
     async def _is_listening(self) -> bool:
@@ -242,11 +249,6 @@ class Registrar(Tenure):
         self.has_tried.set()
         self.notify()
         self.abandon()
-
-    def _report_obstacle(self, predicate: str) -> None:
-        if not self._is_obstructed:
-            self._is_obstructed = True
-            self._log(logging.WARNING, predicate)
 
     def _log(self, level: int, predicate: str) -> None:
         self.cluster.runtime.log(level, "%s of %s %s", self.id, self._service, predicate)

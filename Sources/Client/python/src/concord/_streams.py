@@ -1,34 +1,51 @@
 """The iterators that watches and lookups return."""
 
 import asyncio
+import contextlib
 import weakref
 from collections.abc import Callable
 from typing import Generic, Self, TypeVar
 
+from . import _limits as limits
 from ._caller import Caller
 from ._errors import ConcordError, Unavailable, closed
+from ._feeds import Feed
 from ._values import Duration, seconds
-from ._watches import Feed
 
 T = TypeVar("T")
 
 
 class _Reader(Generic[T]):
     def __init__(self, feed: Feed[T]) -> None:
-        self._feed = feed
+        self._original = feed
         weakref.finalize(self, feed.close)
+        feed.start()
+
+    @property
+    def _feed(self) -> Feed[T]:
+        return self._original.in_this_process()
+
+    @property
+    def stale(self) -> bool:
+        """Whether changes may be missing: before the first state, in an outage, after a refusal, and once closed.
+
+        A member that has gone silent is noticed within 6 s.
+        """
+        feed = self._feed
+        return not feed.is_current or feed.is_over or feed.cluster.runtime.is_inherited
 
     def close(self) -> None:
         """Ends the iteration, also in another thread or task. Dropping the last reference closes the stream too."""
-        self._feed.close()
+        self._original.close()
 
     def _caller(self) -> Caller | None:
         """Returns None once the stream is closed."""
-        if self._feed.cluster.runtime.is_inherited:
-            raise ConcordError("closed", "the stream belongs to the process from which this one was forked")
-        if self._feed.is_closed or self._feed.core.settings.is_closed:
+        feed = self._feed
+        if feed.is_closed or feed.core.settings.is_closed:
             return None
-        caller = Caller(self._feed.core)
+        if feed.cluster.runtime.is_inherited and not feed.failure:
+            raise ConcordError("closed", "the watch belongs to the process from which this one was forked")
+        caller = Caller(feed.core)
         caller.check()
         return caller
 
@@ -47,9 +64,11 @@ class _Reader(Generic[T]):
         return (item,)
 
     def _peek(self) -> tuple[T] | None:
-        if self._feed.failure:
-            raise self._feed.failure
-        return self._feed.last
+        feed = self._feed
+        if feed.failure:
+            raise feed.failure
+        # The state from before a fork may be hours old, so it serves only once the first try has failed.
+        return feed.last if feed.is_current or feed.obstacle else None
 
     async def _until(self, caller: Caller, is_ready: Callable[[], object], timeout: float | None = None) -> None:
         feed = self._feed
@@ -59,11 +78,14 @@ class _Reader(Generic[T]):
                 await feed.arrival.wait()
 
     async def _until_first(self, caller: Caller) -> None:
-        try:
-            await self._until(caller, lambda: self._feed.last, caller.core.settings.timeout)
-        except TimeoutError:
-            cause = self._feed.obstacle or ConcordError("timeout", "no member answered in time")
-            raise Unavailable(cause.code, cause.detail, status=cause.status) from None
+        feed = self._feed
+        with contextlib.suppress(TimeoutError):
+            patience = limits.PATIENCE_MAX if feed.last else caller.core.settings.timeout
+            return await self._until(caller, self._peek, patience)
+        cause = feed.obstacle or ConcordError("timeout", "no member answered in time")
+        if not feed.last:
+            raise Unavailable(cause.code, cause.detail, status=cause.status)
+        feed.note_obstacle(cause)
 
 
 class Stream(_Reader[T]):
@@ -92,7 +114,11 @@ class Stream(_Reader[T]):
 
 
 class View(Stream[T]):
-    """A stream of states. A slow reader skips to the latest one, and `latest` does not advance it."""
+    """A stream of states. A slow reader skips to the latest one, and `latest` does not advance it.
+
+    A refusal is raised only before the first state. Later ones are logged, and make the view `stale` while they last.
+    A forked child can go on using the view.
+    """
 
     def latest(self) -> T:
         """Returns the last known state without a request, also in an outage. Only the first state is waited for."""

@@ -2,6 +2,7 @@
 
 import asyncio
 import socket
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -67,6 +68,42 @@ class Services(Real):
                 self.admin.call("PUT", f"/v1/services/{self.name}/one", body)
                 await asyncio.sleep(PATIENCE)
         self.assertEqual([(it["lease"], it["draining"]) for it in self.registered()], [(successor, False)])
+
+    def test_a_local_check_decides_whether_an_instance_is_listed(self):
+        def test():
+            if verdict:
+                raise verdict
+
+        def status():
+            return [(it["status"], it["reason"]) for it in self.registered()[0]["checks"]]
+
+        verdict, web = OSError("no database"), self.client.follow_instances(self.name)
+        checks = [concord.Check.local("database", test, interval=1, rise=1)]
+        with self.client.register(*self.address, checks=checks, ttl=2, drain=0, wait_for_port=False):
+            until(self.registered, "the registration")
+            self.assertEqual(self.client.instances(self.name), ())
+            verdict = concord.CheckWarning("slow")
+            until(lambda: status() == [("warning", "slow")], status)
+            self.admin.call("DELETE", f"/v1/leases/{self.registered()[0]['lease']}")
+            until(lambda: self.registered() and status() == [("warning", "slow")], "the status returns")
+            verdict, began = OSError("gone"), time.monotonic()
+            until(lambda: status() == [("failing", "OSError: gone")], status)
+            self.assertGreater(time.monotonic() - began, 1.9)
+            until(lambda: not web.latest(), "it is unlisted")
+        until(lambda: all(it.name != "concord-check" for it in threading.enumerate()), "the thread ends")
+
+    @asynchronous
+    async def test_an_async_check_runs_in_the_loop_of_the_program_and_fails_if_it_hangs(self):
+        async def test():
+            loops.append(asyncio.get_running_loop())
+            await asyncio.sleep(PATIENCE * (len(loops) > 1))
+
+        loops, web = [], self.tasks.follow_instances(self.name)
+        checks = [concord.Check.local("loop", test, interval=1, timeout=0.5, fall=1)]
+        async with self.tasks.register(*self.address, checks=checks, drain=0, wait_for_port=False):
+            while not await anext(web):
+                pass
+            self.assertEqual((await anext(web), set(loops)), ((), {asyncio.get_running_loop()}))
 
     def test_a_missing_right_is_raised(self):
         client = concord.Client(token_file=self.limited_token("leases:write"))

@@ -22,11 +22,11 @@ async def main(port: int) -> None:
                 node = await greeting.latest()  # Needs no request, so it also works while the cluster is down.
                 writer.write(f"HTTP/1.0 200 OK\r\n\r\n{node.text if node else 'hello'}\n".encode())
 
-        async def count(lock: concord.Lock) -> None:  # Is cancelled before another instance can get the lock.
+        async def count(lock: concord.AsyncLock) -> None:  # Is cancelled before another instance can get the lock.
             logging.getLogger("shop").info("leading with token %d", lock.token)
-            await client.guard("/shop/uptime", lock.path)
+            await lock.guard("/shop/uptime", lock.path)
             while True:
-                await client.increment("/shop/uptime")  # Carries the token, so a former leader is refused.
+                await lock.increment("/shop/uptime")  # Carries the token, so a former leader is refused.
                 await asyncio.sleep(1)
 
         stop = asyncio.Event()

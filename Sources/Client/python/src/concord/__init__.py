@@ -7,7 +7,9 @@ Durations are seconds or a `timedelta`. The library reports to the logger "conco
 """
 
 from . import txn
+from ._balancers import AsyncBalancer, Balancer
 from ._caches import CacheSnapshot
+from ._checks import Check, CheckWarning
 from ._client import AsyncClient, Client
 from ._enclosing import detached, to_thread
 from ._errors import (
@@ -32,15 +34,19 @@ from ._values import Change, Changes, Fence, Holder, Instance, Node, Snapshot, W
 __all__ = [
     "AccessDenied",
     "AlreadyExists",
+    "AsyncBalancer",
     "AsyncClient",
     "AsyncLock",
     "AsyncRegistration",
     "AsyncRun",
     "AsyncStream",
     "AsyncView",
+    "Balancer",
     "CacheSnapshot",
     "Change",
     "Changes",
+    "Check",
+    "CheckWarning",
     "Client",
     "Compacted",
     "ConcordError",

@@ -9,6 +9,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from typing import Self, TypeVar, cast, overload
 
 from . import _caches, _keys, _locks, _methods, _schedules, _services, _watches
+from ._balancers import AsyncBalancer, Balancer, Policy
 from ._blocks import AsyncBlock, Block
 from ._caller import Caller, Core, Session
 from ._elections import Campaign
@@ -87,6 +88,15 @@ class Client(_Base):
     cache = _methods.view(_caches.cache)
     follow_holder = _methods.view(_watches.follow_holder)
     follow_instances = _methods.view(_watches.follow_instances)
+
+    def balancer(
+        self, service: str, *, tag: str | None = None, by: Policy = "least_busy", same_zone: str | None = None
+    ) -> Balancer:
+        """Follows the instances of a service, and picks one for each call, in proportion to their weights.
+
+        It picks the one with the fewest calls under way, or each in turn, and prefers those in the zone `same_zone`.
+        """
+        return Balancer(self._caller(), service, tag, by, same_zone)
 
     @overload
     def lead(self, path: str, work: Callable[[Lock], T], *, value: Value = None, ttl: Duration = 10) -> T: ...
@@ -217,6 +227,12 @@ class AsyncClient(_Base):
     cache = _methods.async_view(_caches.cache)
     follow_holder = _methods.async_view(_watches.follow_holder)
     follow_instances = _methods.async_view(_watches.follow_instances)
+
+    def balancer(
+        self, service: str, *, tag: str | None = None, by: Policy = "least_busy", same_zone: str | None = None
+    ) -> AsyncBalancer:
+        """Like `Client.balancer`."""
+        return AsyncBalancer(self._caller(), service, tag, by, same_zone)
 
     @overload
     async def lead(self, path: str, work: _AsyncWork[T], *, value: Value = None, ttl: Duration = 10) -> T: ...

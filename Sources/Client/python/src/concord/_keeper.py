@@ -7,6 +7,7 @@ import math
 import os
 import socket
 import sys
+import weakref
 from collections.abc import Callable, Iterator
 from urllib.parse import quote, urlencode
 
@@ -16,6 +17,9 @@ from ._errors import ConcordError, Unavailable, closed
 from ._leases import RELEASED, KeptLease, token_of
 from ._runtime import now
 from ._values import Fence, milliseconds, take, url
+
+# Only the runtime's thread uses this.
+keepers: "weakref.WeakSet[Keeper]" = weakref.WeakSet()
 
 
 class Keeper:
@@ -41,6 +45,7 @@ class Keeper:
                 raise closed()
             # An answer that came after an outage leaves too little time for the first renewal.
             if now() < lease.sent + ttl / 2:
+                keepers.add(self)
                 self._leases.add(lease)
                 lease.listeners.add(functools.partial(self._leases.discard, lease))
                 self._look_at(lease.sent + ttl / 3)
@@ -61,6 +66,11 @@ class Keeper:
             # A lease that nobody knows of owns nothing.
             error.outcome_unknown = False
             raise
+
+    async def renew_now(self, cluster: str | None, id: str) -> None:
+        """Lets the holder of that lease learn of its end without waiting for the next renewal."""
+        if batch := [it for it in self._leases if (it.cluster_id, it.id) == (cluster, id)]:
+            await self._renew(batch)
 
     def close(self) -> None:
         """Revokes nothing, because the work under the leases may still be going on."""

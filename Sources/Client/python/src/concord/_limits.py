@@ -88,5 +88,14 @@ CACHE_BUCKETS = 256
 PORT_POLL = 0.1
 # Most servers listen within this time, so a longer wait suggests a wrong port.
 PORT_REMINDER = 30.0
+# The members apply the same to their probes: a check that fails again this soon needs more good rounds, up to the most.
+CHECK_FLAPPING = 300.0
+CHECK_ROUNDS_MAX = 16
+# The members keep no more of a check's reason.
+CHECK_REASON_MAX = 256
+# How long a balancer avoids an instance after a failed call.
+INSTANCE_REST = 10.0
+# How many instances an HTTP request tries.
+HTTP_ATTEMPTS = 3
 # The records that wait for a slow log handler. Further ones are dropped.
 LOG_RECORDS_MAX = 1000

@@ -69,8 +69,11 @@ def async_block(begin: Operation[P, H]) -> Method[P, AbstractAsyncContextManager
 def giving(handle: Callable[[Core, T], H], operation: Operation[P, T]) -> Operation[P, H]:
     """Wraps the result of `operation` in the handle that suits the client."""
 
-    async def begin(caller: Caller, /, *args: P.args, **kwargs: P.kwargs) -> H:
-        return handle(caller.core, await operation(caller, *args, **kwargs))
+    async def wrap(core: Core, work: Coroutine[Any, Any, T]) -> H:
+        return handle(core, await work)
+
+    def begin(caller: Caller, /, *args: P.args, **kwargs: P.kwargs) -> Coroutine[Any, Any, H]:
+        return wrap(caller.core, operation(caller, *args, **kwargs))
 
     return _like(operation, begin)
 

@@ -3,11 +3,13 @@
 import asyncio
 import contextlib
 import logging
-from collections.abc import Iterable, Mapping
+from collections.abc import Coroutine, Iterable, Mapping
+from typing import Any
 from urllib.parse import quote
 
 from . import _limits as limits
 from ._caller import Caller, Core, Session
+from ._checks import Check, Health, Result
 from ._cluster import Request
 from ._errors import NO_ROOM, ConcordError, Conflict, LeaseLost, Unavailable, closed
 from ._http import Host
@@ -32,7 +34,7 @@ async def instances(
     return await caller.send(request, lambda reply: instances_of(reply.document))
 
 
-async def register(
+def register(
     caller: Caller,
     /,
     service: str,
@@ -44,14 +46,16 @@ async def register(
     zone: str | None = None,
     weight: int = 1,
     metadata: Mapping[str, str] | None = None,
+    checks: Iterable[Check] = (),
     ttl: Duration = 15,
     drain: Duration = 7,
     wait_for_port: bool = True,
-) -> "Registrar":
+) -> Coroutine[Any, Any, "Registrar"]:
     """Keeps an instance registered for the block, through any outage. Its id is ADDRESS:PORT by default.
 
     With `wait_for_port`, it is registered once its port accepts connections, so the block may start the server. At the
     end it is unlisted, and removed after `drain`. The server should serve until then, for callers with old lists.
+    It is listed only while all `checks` pass: see `concord.Check`.
 
     A refusal of the first registration, or Conflict after another process has taken the id over, cancels an asyncio
     task, and is raised by `check` and by the end of the block. Other refusals are logged and outlasted. `ttl` is how
@@ -74,21 +78,35 @@ async def register(
         fields["zone"] = zone
     caller.check()
     times = (seconds(ttl, "ttl", least=0.001), seconds(drain, "drain"))
-    registrar = Registrar(caller.session, service, id or authority(address, port), fields, *times, wait_for_port)
-    caller.own(registrar)
-    # The usual outcomes are known at once, and the block need not wait for the others.
-    with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(limits.PATIENCE_MAX):
-            await registrar.has_tried.wait()
-    registrar.check()
-    return registrar
+    health = Health(checks, caller.cluster.runtime)
+
+    async def begin() -> Registrar:
+        name = id or authority(address, port)
+        registrar = Registrar(caller.session, service, name, fields, health, *times, wait_for_port)
+        caller.own(registrar)
+        # The usual outcomes are known at once, and the block need not wait for the others.
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(limits.PATIENCE_MAX):
+                await registrar.has_tried.wait()
+        registrar.check()
+        return registrar
+
+    return begin()
 
 
 class Registrar(Tenure):
     """Registers one instance, and does so again under a new lease whenever the last one is lost."""
 
     def __init__(
-        self, session: Session, service: str, id: str, fields: Document, ttl: float, drain: float, probes: bool
+        self,
+        session: Session,
+        service: str,
+        id: str,
+        fields: Document,
+        health: Health,
+        ttl: float,
+        drain: float,
+        probes: bool,
     ) -> None:
         super().__init__(session.cluster)
         self.id = id
@@ -97,7 +115,8 @@ class Registrar(Tenure):
         self._service = service
         self._url = service_url(service, id)
         self._fields = fields
-        Request("PUT", self._url, body=fields).check()
+        self._health = health
+        Request("PUT", self._url, body={**fields, **health.fields()}).check()
         self._ttl = ttl
         self._drain_time = drain
         self._host = Host(fields["address"]) if probes else None
@@ -125,6 +144,7 @@ class Registrar(Tenure):
             try:
                 if not self._lease or self._lease.failure():
                     await self._wait_for_port()
+                    self._health.start(self._note_check)
                     self._lease = await self._session.keeper.grant(self._ttl)
                 async with while_alive([self._lease]):
                     await self._keep(self._lease)
@@ -146,8 +166,9 @@ class Registrar(Tenure):
         """Registers again after every change by somebody else, which repairs a removal and reveals a takeover."""
         await self._require_no_successor(lease)
         self._sent_under = lease
-        request = Request("PUT", self._url, body={**self._fields, "lease": lease.id}, cluster=lease.cluster_id)
         while True:
+            body = {**self._fields, **self._health.fields(), "lease": lease.id}
+            request = Request("PUT", self._url, body=body, cluster=lease.cluster_id)
             known = await self.cluster.send(
                 request, lambda reply: take(reply.document, "revision", int), patience=lease.patience
             )
@@ -159,7 +180,22 @@ class Registrar(Tenure):
             known = max(known, lease.revision)
             while lease.revision <= known:
                 lease.changed.clear()
+                await self._report(lease)
                 await lease.changed.wait()
+
+    async def _report(self, lease: KeptLease) -> None:
+        """A report that repeats a check's status writes nothing."""
+        for name, result in self._health.results().items():
+            body = {"status": result.status, "reason": result.reason}
+            target = f"{self._url}/checks/{quote(name)}"
+            request = Request("PUT", target, {"lease": lease.id}, body, cluster=lease.cluster_id)
+            await self.cluster.send(request, lambda _: None, patience=lease.patience)
+
+    def _note_check(self, name: str, result: Result) -> None:
+        level = logging.INFO if result.status == "passing" else logging.WARNING
+        self._log(level, f"is {result.status} in its check {name}{result.reason and ': '}{result.reason}")
+        if self._lease:
+            self._lease.changed.set()
 
     async def _require_no_successor(self, lease: KeptLease) -> None:
         """A new lease would displace a process that took the id over during an outage. Lease ids rise."""
@@ -229,6 +265,7 @@ class Registrar(Tenure):
 
     def abandon(self) -> None:
         self._session.closers.discard(self._close)
+        self._health.stop()
         self._task.cancel()
         if self._draining:
             self._draining.cancel()

@@ -93,19 +93,23 @@ class Calendars(Real):
                 loop.result()
         self.assertEqual((len(starts), starts), (3, sorted(set(starts))))
 
-    def test_waiting_takes_no_revision(self):
+    def revisions_while_waiting(self, **times):
         runs, stop = [], self.stop_in_time()
-        jobs = {f"{self.path}-a": daily(ago=5)[0], f"{self.path}-b": {"every": "31d"}}
         with mock.patch("concord._limits.CALENDAR_PAUSE_MAX", 0.1), ThreadPoolExecutor() as threads:
-            for path, times in jobs.items():
-                threads.submit(self.client.run_each, path, runs.append, stop=stop, **times)
-            until(lambda: runs and not any(self.lease_exists(it.id) for it in runs), "a run ends")
-            sleep(1)
+            loop = threads.submit(self.client.run_each, self.path, runs.append, stop=stop, **times)
+            until(lambda: loop.done() or (runs and not self.lease_exists(runs[0].id)), "the run ends")
             before = self.client.put(self.path, "").revision
             sleep(1)
             after = self.client.put(self.path, "").revision
             stop.set()
-        self.assertEqual((after - before, len(runs)), (1, 2))
+            loop.result()
+        return after - before - 1
+
+    def test_waiting_for_an_occurrence_takes_no_revision(self):
+        self.assertEqual(self.revisions_while_waiting(**daily(ago=5)[0]), 0)
+
+    def test_waiting_for_a_period_takes_no_revision(self):
+        self.assertEqual(self.revisions_while_waiting(every="31d"), 0)
 
     def test_a_wrong_calendar_ends_the_loop(self):
         for calendar, word in [({"cron": "61 * * * *"}, "minute"), ({"cron": "@daily", "zone": "Mars/Base"}, "zone")]:

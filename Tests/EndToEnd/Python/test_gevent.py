@@ -34,6 +34,10 @@ def request():
 requests = [gevent.spawn(request) for _ in range(5)]
 assert sorted(it.get() for it in requests) == [1, 2, 3, 4, 5]
 assert any(node and node.text == "5" for node in key)
+threads = set()
+ready = concord.Check.local("ready", lambda: threads.add(gevent.get_hub()))
+with client.register(path[1:], "127.0.0.1", 1, checks=[ready], drain=0, wait_for_port=False):
+    assert any(client.follow_instances(path[1:])) and threads == {gevent.get_hub()}
 files_count = len(os.listdir("/proc/self/fd"))
 for _ in range(20):
     client.watch(path).next()

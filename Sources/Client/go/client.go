@@ -5,8 +5,8 @@
 // once, however often the client has to send it.
 //
 // Whatever lasts is a blocking call with a callback. [Client.WithLock], for example, keeps its lock until the callback
-// returns, and cancels the callback's context before the lock can pass to somebody else. Calls that are made with that
-// context fail once the lock may be lost, and their writes carry its fencing token.
+// returns, and cancels the callback's context before the lock can pass to somebody else. Writes through the
+// [Lock], or with that context, carry the fencing token, and fail once the lock may be lost.
 package concord
 
 import (
@@ -42,12 +42,13 @@ type Config struct {
 
 // A Client talks to one cluster. It is safe for concurrent use, and a process needs only one.
 type Client struct {
-	members *ring
-	token   *tokenSource
-	timeout time.Duration
-	log     *logQueue
-	keeper  *keeper
-	writers *writerPool
+	members   *ring
+	token     *tokenSource
+	timeout   time.Duration
+	log       *logQueue
+	keeper    *keeper
+	writers   *writerPool
+	inherited inheritance
 	// slots limits the calls in flight.
 	slots chan struct{}
 	// Tests replace the clock, and the limits that count in real time.
@@ -65,6 +66,10 @@ type Client struct {
 }
 
 // New checks the configuration and reads its files. It does not connect yet.
+//
+// Under the command `concord lock`, all writes of the client carry the tokens of the enclosing locks, as those of
+// `concord put` do. A client inherits none if it shares no endpoint with CONCORD_ENDPOINTS, or if CONCORD_LOCK and
+// CONCORD_FENCING_TOKEN have been unset.
 func New(config Config) (*Client, error) {
 	config = config.withDefaults()
 	if config.Timeout < 0 || config.Timeout > timeoutMax {
@@ -78,13 +83,18 @@ func New(config Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	inherited, err := readInheritance(members, config.usesTLS())
+	if err != nil {
+		return nil, err
+	}
 	c := &Client{
 		members: members, token: token, timeout: config.Timeout, now: readClock, attemptTimeout: attemptTimeout, releaseWait: releaseWait,
-		log:     &logQueue{logger: config.Logger},
-		writers: &writerPool{},
-		slots:   make(chan struct{}, callsMax),
-		running: map[*context.CancelFunc]struct{}{},
-		pending: map[chan struct{}]struct{}{},
+		log:       &logQueue{logger: config.Logger},
+		writers:   &writerPool{},
+		inherited: inherited,
+		slots:     make(chan struct{}, callsMax),
+		running:   map[*context.CancelFunc]struct{}{},
+		pending:   map[chan struct{}]struct{}{},
 	}
 	c.keeper = newKeeper(c)
 	return c, nil
@@ -110,7 +120,7 @@ func (config Config) withDefaults() Config {
 		if list == "" {
 			list = "http://127.0.0.1:7400,http://127.0.0.1:7410,http://127.0.0.1:7420"
 		}
-		config.Endpoints = strings.Fields(strings.ReplaceAll(list, ",", " "))
+		config.Endpoints = splitEndpoints(list)
 	}
 	if config.Timeout == 0 {
 		config.Timeout = timeoutDefault
@@ -120,6 +130,10 @@ func (config Config) withDefaults() Config {
 	}
 	return config
 }
+
+func (config Config) usesTLS() bool { return config.CAFile != "" || config.CertFile != "" }
+
+func splitEndpoints(list string) []string { return strings.Fields(strings.ReplaceAll(list, ",", " ")) }
 
 // Close ends all calls with ErrClosed, and cancels the work under all leases. It waits up to three seconds for that work,
 // its revocations and the log, so call it before the process exits. The error is always nil.

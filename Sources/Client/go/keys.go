@@ -178,7 +178,7 @@ func (c *Client) changeGuard(ctx context.Context, method, path string, body []by
 	return asError(err)
 }
 
-// fencedWrite sends a write with the fencing tokens of the context, and returns its revision.
+// fencedWrite sends a write with the fencing tokens of the context and the process, and returns its revision.
 func (c *Client) fencedWrite(ctx context.Context, r request, result any) (int64, *Error) {
 	tokens, err := scopeOf(ctx).fenceHeader(c)
 	if err != nil {
@@ -188,6 +188,7 @@ func (c *Client) fencedWrite(ctx context.Context, r request, result any) (int64,
 		r.header = r.header.with("Concord-Fencing-Token", tokens)
 	}
 	r.isWrite = true
+	r.cluster = c.inherited.cluster
 	from, err := c.call(ctx, r, result)
 	return from.revision, err
 }

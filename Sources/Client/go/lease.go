@@ -118,12 +118,13 @@ func (c *Client) grant(ctx context.Context, ttl time.Duration, deadline instant)
 // run calls work with a context that carries the lease, and revokes the lease afterwards. It also returns whether the
 // work may have stopped because of a loss.
 func (l *Lease) run(ctx context.Context, fence *Fence, work func(context.Context) error) (wasStopped bool, result error) {
-	s := &scope{outer: scopeOf(ctx), lease: l, fence: fence}
-	inner, cancel := context.WithCancel(context.WithValue(ctx, scopeKey{}, s))
+	inner, cancel := context.WithCancel(withScope(ctx, l, fence))
+	s := scopeOf(inner)
 	l.client.keeper.attach(l, fence, cancel)
 	defer l.client.delayClose()()
 	defer func() {
 		cancel()
+		settle := s.end()
 		loss := l.check()
 		wasStopped = loss != nil
 		if wasStopped {
@@ -133,6 +134,7 @@ func (l *Lease) run(ctx context.Context, fence *Fence, work func(context.Context
 			// A refused write may have been the first sign of the loss.
 			wasStopped = loss != nil && result != nil
 		}
+		settle(loss)
 		if loss == nil {
 			loss = s.outer.check()
 		}

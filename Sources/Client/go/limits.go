@@ -16,6 +16,8 @@ const (
 	// A member gets this long for one attempt, and its own report of a timeout gets replyGrace to arrive.
 	attemptTimeout = 2 * time.Second
 	replyGrace     = 500 * time.Millisecond
+	// A healthy member answers much sooner, so one that has left its callers waiting this long is not asked first.
+	silenceMax = 100 * time.Millisecond
 	// A call that a caller's wait cuts short still has time to get past a frozen member.
 	shortCallMin = 3 * time.Second
 	// The pause after all members have failed doubles from backoffMin to backoffMax.

@@ -6,17 +6,6 @@ import (
 	"time"
 )
 
-// A Lock is held through a lease of its own.
-type Lock struct {
-	*Lease
-	Path string
-	// Token is the fencing token, which rises with each grant. Send it to whatever the lock protects.
-	Token int64
-}
-
-// Fence returns what WithFence needs.
-func (l *Lock) Fence() Fence { return Fence{l.Path, l.Token} }
-
 // LockOptions are the settings of WithLock and Lead.
 type LockOptions struct {
 	// TTL is how long the lock outlives this process: from a second to a day, or zero for ten seconds.
@@ -33,9 +22,13 @@ type LockOptions struct {
 // WithLock waits its turn for the lock, runs work, and then releases the lock. Work must not return before all its
 // goroutines have stopped. If the lock is not free in time, the result is ErrLockTimeout.
 //
-// Writes that are made with work's context carry the fencing token. If the lease cannot be renewed, that context is
-// cancelled a fifth of the TTL before anybody else can get the lock. If an operator takes the lock away, it is
-// cancelled at the next renewal. In both cases the result is ErrLeaseLost, whatever work returns.
+// Writes through the Lock carry the fencing token, and so do those that are made with work's context. If the lease
+// cannot be renewed, that context is cancelled a fifth of the TTL before anybody else can get the lock. If an operator
+// takes the lock away, it is cancelled at the next renewal. In both cases the result is ErrLeaseLost, whatever work
+// returns.
+//
+// The context is also cancelled when work returns. One that keeps only its values, as that of context.WithoutCancel
+// does, is free of the lock after a release. After a loss it can read, but its writes fail with ErrLeaseLost.
 func (c *Client) WithLock(ctx context.Context, path string, options LockOptions, work func(context.Context, *Lock) error) error {
 	_, err := c.hold(ctx, path, options, work)
 	return err
@@ -90,6 +83,8 @@ func (c *Client) prepareClaim(ctx context.Context, base, path string, wait time.
 	switch {
 	case err != nil:
 		return "", 0, err
+	case c.inherited.holds(path):
+		return "", 0, invalid("an enclosing command already holds the lock %s, so this process would wait for itself", path)
 	case scopeOf(ctx).holds(c, path):
 		return "", 0, invalid("this context already holds the lock %s, and would wait for itself", path)
 	case wait == 0 || wait > never/2:
@@ -171,7 +166,7 @@ func (l *Lease) ask(ctx context.Context, m *member, route string, value []byte, 
 	}
 	_, err := l.client.exchange(ctx, m, request{
 		method: http.MethodPost, route: route, query: fields{"timeout": milliseconds(attemptTimeout)},
-		body: encode(body), cluster: l.cluster,
+		body: encode(body), cluster: l.cluster, mayWait: true,
 	}, patience, &grant)
 	cancel()
 	if err == nil && (grant.Lease != l.id || grant.Token <= 0) {

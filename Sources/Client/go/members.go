@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -42,6 +43,8 @@ type member struct {
 	position int
 	// Renewals have a connection of their own, so that they need no handshake while calls take all the others.
 	calls, renewals *http.Transport
+	// silence sums up how long abandoned requests have waited since the last response.
+	silence atomic.Int64
 }
 
 func newRing(config Config) (*ring, *Error) {
@@ -54,7 +57,7 @@ func newRing(config Config) (*ring, *Error) {
 	}
 	r := &ring{tls: secure, lookUp: net.DefaultResolver.LookupHost}
 	for _, text := range config.Endpoints {
-		base, err := parseEndpoint(text, config.CAFile != "" || config.CertFile != "")
+		base, err := parseEndpoint(text, config.usesTLS())
 		if err != nil {
 			return nil, err
 		}
@@ -107,7 +110,7 @@ func (r *ring) add(e *endpoint) {
 			DisableCompression: true, MaxIdleConnsPerHost: idleMax, IdleConnTimeout: timeoutDefault,
 		}
 	}
-	r.members = append(r.members, &member{e, len(r.members), transport(callsMax), transport(1)})
+	r.members = append(r.members, &member{endpoint: e, position: len(r.members), calls: transport(callsMax), renewals: transport(1)})
 }
 
 func (r *ring) dial(ctx context.Context, e *endpoint, index int, address string) (net.Conn, error) {
@@ -218,13 +221,28 @@ func (r *ring) avoid(m *member) *member {
 	return next
 }
 
+// abandon notes a request whose context has ended before the member's response. Callers that cancel sooner than an
+// attempt times out would otherwise all start at a frozen member.
+func (r *ring) abandon(m *member, waited time.Duration) {
+	if time.Duration(m.silence.Add(int64(waited))) >= silenceMax {
+		r.avoid(m)
+	}
+}
+
 // overlaps is whether both rings lead to the same cluster.
 func (r *ring) overlaps(other *ring) bool {
-	for _, own := range r.endpoints {
-		for _, theirs := range other.endpoints {
-			if own.url == theirs.url {
-				return true
-			}
+	for _, e := range other.endpoints {
+		if r.has(e.url) {
+			return true
+		}
+	}
+	return false
+}
+
+func (r *ring) has(url string) bool {
+	for _, e := range r.endpoints {
+		if e.url == url {
+			return true
 		}
 	}
 	return false

@@ -32,6 +32,8 @@ type request struct {
 	// isWrite is set if the request must take effect only once. The others are safe to repeat.
 	isWrite   bool
 	isRenewal bool
+	// mayWait is set if a healthy member may be silent, as it is while a lock is held.
+	mayWait bool
 	// timeout, if set, replaces a longer Config.Timeout.
 	timeout time.Duration
 }
@@ -119,10 +121,15 @@ func (c *Client) send(ctx context.Context, m *member, r request, token string) (
 	if r.isRenewal {
 		transport = m.renewals
 	}
+	sent := c.now()
 	response, err := transport.RoundTrip(message)
 	if err != nil {
+		if ctx.Err() != nil && !r.mayWait {
+			c.members.abandon(m, c.now()-sent)
+		}
 		return nil, broken(ctx, m, err, wasConnected.Load())
 	}
+	m.silence.Store(0)
 	c.successor.note(response.Header.Get("Concord-Cluster"))
 	if response.StatusCode/100 != 2 {
 		body, err := readBody(ctx, m, response)

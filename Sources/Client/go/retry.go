@@ -19,6 +19,9 @@ func (c *Client) call(ctx context.Context, r request, result any) (origin, *Erro
 		r.lease = scopeOf(ctx).leaseIn(c)
 	}
 	if r.lease != nil {
+		if r.cluster != "" && r.cluster != r.lease.cluster {
+			return origin{}, &Error{Code: "other_cluster", Detail: "the enclosing command has its lock from another cluster"}
+		}
 		r.cluster = r.lease.cluster
 	}
 	deadline := c.deadline(r)

@@ -158,3 +158,25 @@ func TestAnyWebServerIsNotTakenForAMember(t *testing.T) {
 	_, err := client.Put(context.Background(), "/a", nil)
 	expectError(t, err, ErrUnavailable)
 }
+
+func TestAMemberThatIsSilentUntilItsCallersCancelIsNotAskedFirstAgain(t *testing.T) {
+	s := newStage(t)
+	cancelAfter := func(silence time.Duration) int {
+		ctx, cancel := context.WithCancel(s.ctx)
+		result := s.get(ctx)
+		member := s.expect("GET").member
+		s.clock.Add(int64(silence))
+		cancel()
+		expectError(t, receive(t, result, "the read"), context.Canceled)
+		return member
+	}
+	expectEqual(t, cancelAfter(60*time.Millisecond), 0)
+	// An answer shows that the first caller was only impatient.
+	result := s.get(s.ctx)
+	expectEqual(t, s.expect("GET").reply(200, "{}").member, 0)
+	receive(t, result, "the read")
+	expectEqual(t, cancelAfter(60*time.Millisecond), 0)
+	expectEqual(t, cancelAfter(60*time.Millisecond), 0)
+	expectEqual(t, cancelAfter(2*time.Second), 1)
+	expectEqual(t, cancelAfter(0), 2)
+}

@@ -128,7 +128,7 @@ func (s *starter) start(ctx context.Context, lease *Lease) (*Run, *Error) {
 
 // ask pursues an unknown outcome for as long as the lease lives, because a repeated start gets the same answer.
 func (s *starter) ask(ctx context.Context, lease *Lease) *Error {
-	ctx = context.WithValue(ctx, scopeKey{}, &scope{outer: scopeOf(ctx), lease: lease})
+	ctx = withScope(ctx, lease, nil)
 	for {
 		err := s.send(ctx, lease)
 		if err == nil {
@@ -204,7 +204,7 @@ func (s *starter) work(ctx context.Context, run *Run, job func(context.Context, 
 
 // record tries for as long as the lease lasts, even if the caller's context has ended.
 func (s *starter) record(run *Run, succeeded bool) {
-	ctx := context.WithValue(context.Background(), scopeKey{}, &scope{lease: run.Lease})
+	ctx := withScope(context.Background(), run.Lease, nil)
 	body := encode(object{"lease": run.id, "token": run.Token, "succeeded": succeeded})
 	for {
 		_, err := s.client.call(ctx, request{method: http.MethodPatch, route: s.route, body: body, isWrite: true}, nil)

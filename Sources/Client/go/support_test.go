@@ -56,6 +56,11 @@ type arrival struct {
 
 func newStage(t *testing.T) *stage {
 	t.Parallel()
+	return newSerialStage(t)
+}
+
+// newSerialStage suits a test that sets variables.
+func newSerialStage(t *testing.T) *stage {
 	s := &stage{T: t, arrivals: make(chan *arrival, 1000), log: &recorder{}, over: make(chan struct{})}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	var endpoints []string
@@ -71,6 +76,7 @@ func newStage(t *testing.T) *stage {
 				write(w)
 			case <-s.over:
 				w.WriteHeader(http.StatusBadRequest)
+				io.WriteString(w, `{"code":"invalid_request"}`)
 			}
 		}))
 		// The server stays until the process ends, or a late revocation could reach another test that has its port.

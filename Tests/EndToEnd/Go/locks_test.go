@@ -36,7 +36,7 @@ func TestOnlyTheHolderWritesUnderAGuard(t *testing.T) {
 			return errorOf(c.Put(ctx, "/guarded", nil))
 		})
 	}), nil)
-	expectError(t, errorOf(c.Put(ended, "/guarded", nil)), concord.ErrLeaseLost)
+	expectError(t, errorOf(c.Put(ended, "/guarded", nil)), context.Canceled)
 	expectError(t, c.WithLock(outside, path, concord.LockOptions{}, func(ctx context.Context, _ *concord.Lock) error {
 		expectError(t, errorOf(c.Put(concord.WithFence(outside, old), "/guarded", nil)), concord.ErrFenced)
 		return c.Unguard(ctx, "/guarded")

@@ -136,11 +136,11 @@ func refusal(status int, body []byte) *Error {
 		}
 	}
 	// A full disk needs an operator, so it is not waited for.
-	mayPass := problem.Retryable && status != http.StatusInsufficientStorage
+	isRetryable := problem.Retryable && status != http.StatusInsufficientStorage
 	return &Error{
 		Code: problem.Code, Detail: problem.Detail, Status: status,
 		OutcomeUnknown: problem.Outcome == "unknown",
-		isTransient:    mayPass || status == http.StatusRequestTimeout || status == http.StatusGatewayTimeout,
+		isTransient:    isRetryable || status == http.StatusRequestTimeout || status == http.StatusGatewayTimeout,
 		retryAfter:     shorter(time.Duration(problem.RetryAfter)*time.Millisecond, timeoutMax),
 	}
 }

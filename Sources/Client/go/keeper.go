@@ -272,8 +272,9 @@ func (k *keeper) renew(r *round, leases []*Lease) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	defer signal(k.wake)
-	if err != nil && (err.isTransient || err.isBare || err.Status >= 500) {
-		// The next member is asked at once, unless all have failed.
+	if err != nil && (err.isBare || err.mayPass()) {
+		// A lease outlives its access token, so it counts until its cutoff. The next member is asked at once, unless
+		// all have failed.
 		if r == k.latest && !r.hasFailed && !k.noteFailure(r, err) {
 			k.latest = nil
 		}
@@ -300,7 +301,8 @@ func (k *keeper) apply(r *round, l *Lease, result renewedDocument, now instant) 
 	}
 	switch {
 	case result.Code == "forbidden":
-		k.markLost(l, "the access token may not renew it")
+		l.due = now + l.patience()
+		k.failure = ": the access token may not renew it"
 	case result.Code != "":
 		k.markLost(l, "it was revoked or evicted, or has expired")
 	case l.fence != nil && result.Revision > l.confirmed:

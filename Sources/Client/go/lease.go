@@ -222,7 +222,7 @@ func (l *Lease) tryToRevoke(pace *pace) bool {
 	for ctx.Err() == nil && c.takeSlot(ctx, never) == nil {
 		_, err := c.attempt(ctx, pace, r, nil, c.timeout, nil)
 		<-c.slots
-		if err == nil || !err.isTransient {
+		if err == nil || !err.mayPass() {
 			return true
 		}
 		pace.failed(ctx, err, never)

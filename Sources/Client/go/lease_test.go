@@ -154,13 +154,10 @@ func TestRenewalsPauseOnceAllMembersHaveFailed(t *testing.T) {
 	s.expect(renewals)
 }
 
-func TestARefusedRenewalIsALoss(t *testing.T) {
+func TestARenewalOfALeaseThatIsGoneIsALoss(t *testing.T) {
 	for name, refuse := range map[string]func(*arrival){
-		"expired":       func(a *arrival) { a.reply(200, `{"leases":[{"lease":"`+leaseID+`","code":"lease_expired"}]}`) },
-		"not ours":      func(a *arrival) { a.reply(200, `{"leases":[{"lease":"`+leaseID+`","code":"forbidden"}]}`) },
-		"token revoked": func(a *arrival) { a.refuse(401, "unauthenticated") },
-		"right removed": func(a *arrival) { a.refuse(403, "forbidden") },
-		"rebuilt":       func(a *arrival) { a.refuse(409, "other_cluster") },
+		"expired": func(a *arrival) { a.reply(200, `{"leases":[{"lease":"`+leaseID+`","code":"lease_expired"}]}`) },
+		"rebuilt": func(a *arrival) { a.refuse(409, "other_cluster") },
 	} {
 		refuse := refuse
 		t.Run(name, func(t *testing.T) {
@@ -276,9 +273,9 @@ func TestAWaiterFollowsNoRedirectAndRevokesWhenItGivesUp(t *testing.T) {
 		w.Header().Set("Location", "/v1/locks/a")
 		w.WriteHeader(http.StatusFound)
 	}
+	s.expect("POST /v1/locks/a").refuse(403, "forbidden")
 	s.expect("DELETE /v1/leases/"+leaseID).reply(200, "{}")
-	var refused *Error
-	expectEqual(t, errors.As(receive(t, result, "the result"), &refused) && refused.Status == http.StatusFound, true)
+	expectError(t, receive(t, result, "the result"), ErrAccessDenied)
 	s.expectNone("GET")
 }
 

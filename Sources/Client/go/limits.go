@@ -23,6 +23,8 @@ const (
 	// The pause after all members have failed doubles from backoffMin to backoffMax.
 	backoffMin = 20 * time.Millisecond
 	backoffMax = time.Second
+	// A lasting call that is refused asks again after this time.
+	refusalPause = 500 * time.Millisecond
 	// Each call in flight takes a connection, and each write a record in the cluster. Further calls wait.
 	callsMax = 128
 	// The cluster forgets a writer after ten idle minutes.

@@ -30,21 +30,31 @@ type LockOptions struct {
 // The context is also cancelled when work returns. One that keeps only its values, as that of context.WithoutCancel
 // does, is free of the lock after a release. After a loss it can read, but its writes fail with ErrLeaseLost.
 func (c *Client) WithLock(ctx context.Context, path string, options LockOptions, work func(context.Context, *Lock) error) error {
-	_, err := c.hold(ctx, path, options, work)
+	_, err := c.hold(ctx, path, options, c.newCandidacy(path), work)
 	return err
 }
 
 // Lead is WithLock for an election: after a loss it campaigns again, and runs work anew when it wins. It returns
 // once work returns while it still leads. FollowHolder tells others who leads.
+//
+// Once either call has led or waited its turn, a refusal of its access token or a proxy's error page is logged, and
+// counts as an outage.
 func (c *Client) Lead(ctx context.Context, path string, options LockOptions, work func(context.Context, *Lock) error) error {
+	candidacy := c.newCandidacy(path)
 	for {
-		if wasStopped, err := c.hold(ctx, path, options, work); !wasStopped {
+		if wasStopped, err := c.hold(ctx, path, options, candidacy, work); !wasStopped {
 			return err
 		}
 	}
 }
 
-func (c *Client) hold(ctx context.Context, path string, options LockOptions, work func(context.Context, *Lock) error) (bool, error) {
+func (c *Client) newCandidacy(path string) *recovery {
+	return c.newRecovery("a lock cannot be asked for", "a lock can be asked for again", "lock", path)
+}
+
+func (c *Client) hold(
+	ctx context.Context, path string, options LockOptions, candidacy *recovery, work func(context.Context, *Lock) error,
+) (bool, error) {
 	if work == nil {
 		return false, nilCallback()
 	}
@@ -58,9 +68,13 @@ func (c *Client) hold(ctx context.Context, path string, options LockOptions, wor
 	for {
 		lease, err := c.grant(ctx, options.TTL, deadline)
 		if err != nil {
-			return false, err
+			if c.now() >= deadline || !candidacy.outlasts(err) {
+				return false, err
+			}
+			sleep(ctx, shorter(refusalPause, deadline-c.now()))
+			continue
 		}
-		token, err := lease.claim(ctx, route, options, deadline)
+		token, err := lease.claim(ctx, route, options, deadline, candidacy)
 		if err == nil {
 			lock := &Lock{lease, path, token}
 			fence := lock.Fence()
@@ -95,7 +109,7 @@ func (c *Client) prepareClaim(ctx context.Context, base, path string, wait time.
 
 // claim asks for the lock until it is granted. The place in the queue belongs to the lease, so the request can be
 // repeated at any member.
-func (l *Lease) claim(ctx context.Context, route string, options LockOptions, deadline instant) (int64, *Error) {
+func (l *Lease) claim(ctx context.Context, route string, options LockOptions, deadline instant, candidacy *recovery) (int64, *Error) {
 	c := l.client
 	ctx, cancel := c.untilClosed(ctx)
 	defer cancel()
@@ -117,6 +131,11 @@ func (l *Lease) claim(ctx context.Context, route string, options LockOptions, de
 		if stop := c.interruption(ctx); stop != nil {
 			return 0, stop
 		}
+		// A member refuses at once, so a request that has waited was accepted.
+		hasWaited := c.now()-asked >= lockWaitedMin
+		if err == nil || hasWaited {
+			candidacy.worked()
+		}
 		if err != nil && err.Is(ErrLeaseLost) {
 			l.lose(err.Detail)
 		}
@@ -132,13 +151,15 @@ func (l *Lease) claim(ctx context.Context, route string, options LockOptions, de
 			patience = firstPatience
 		case err.Is(ErrLockTimeout) && !options.NoWait && c.now() < deadline:
 			sleep(ctx, backoffMin)
-		case err.isTransient && err.OutcomeUnknown && !isAnswerDue && c.now()-asked >= lockWaitedMin:
+		case err.isTransient && err.OutcomeUnknown && !isAnswerDue && hasWaited:
 			pace.member = c.members.after(pace.member)
 			patience = shorter(3*patience, lockRepeatMax)
-		case !err.isTransient || c.now() >= deadline:
+		case c.now() >= deadline:
 			return 0, err.withOutcome(false)
-		default:
+		case err.isTransient || candidacy.outlasts(err) || err.isTurnedAway():
 			pace.failed(ctx, err, deadline)
+		default:
+			return 0, err.withOutcome(false)
 		}
 	}
 }
@@ -223,7 +244,7 @@ func (c *Client) Holder(ctx context.Context, path string) (*Holder, error) {
 
 // FollowHolder calls handle with the lock's holder or nil, at first and whenever that changes. It may skip holders,
 // and otherwise behaves like Watch.
-func (c *Client) FollowHolder(ctx context.Context, path string, handle func(*Holder) error) error {
+func (c *Client) FollowHolder(ctx context.Context, path string, handle func(*Holder) error, options ...FollowOption) error {
 	if handle == nil {
 		return nilCallback()
 	}
@@ -231,5 +252,5 @@ func (c *Client) FollowHolder(ctx context.Context, path string, handle func(*Hol
 	if err != nil {
 		return err
 	}
-	return followState(ctx, c, route, nil, lockDocument.holder, handle)
+	return followState(ctx, c, path, route, nil, lockDocument.holder, handle, options)
 }

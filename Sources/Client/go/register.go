@@ -22,8 +22,9 @@ type RegisterOptions struct {
 // Register keeps an instance registered until the context ends. It then takes the instance off the list, waits for
 // the drain period, and returns nil. Keep serving until then.
 //
-// Register waits out any outage, and registers the instance again if it was lost. It returns early only if the
-// cluster refuses the instance, or with ErrConflict if another process has taken over its id.
+// Register waits out any outage, and registers the instance again if it was lost. After the first registration, that
+// includes a refusal of the access token and a proxy's error page. It returns early only if the cluster refuses the
+// instance, or with ErrConflict if another process has taken over its id.
 func (c *Client) Register(ctx context.Context, service string, instance Instance, options RegisterOptions) error {
 	r, err := c.newRegistrar(service, instance, options)
 	if err != nil {
@@ -44,11 +45,11 @@ func (c *Client) Register(ctx context.Context, service string, instance Instance
 		if err == nil || ctx.Err() != nil {
 			continue
 		}
-		if !err.isTransient && !err.Is(ErrLeaseLost) && err.Status != http.StatusInsufficientStorage {
+		if !err.isTransient && !err.Is(ErrLeaseLost) && err.Status != http.StatusInsufficientStorage && !r.outlasts(err) {
 			return err
 		}
-		r.noteTrouble(err.Detail)
-		sleep(ctx, backoffMax/4)
+		r.warn(err.Detail)
+		sleep(ctx, refusalPause)
 	}
 	r.drain()
 	if err := c.interruption(context.Background()); err != nil {
@@ -58,6 +59,7 @@ func (c *Client) Register(ctx context.Context, service string, instance Instance
 }
 
 type registrar struct {
+	*recovery
 	client              *Client
 	service             string
 	instance            Instance
@@ -66,8 +68,7 @@ type registrar struct {
 	// lease is the latest one under which the instance may be registered.
 	lease *Lease
 	// former is revoked only once the instance has moved to the new lease, so that the list has no gap.
-	former                   *Lease
-	isRegistered, isTroubled bool
+	former *Lease
 }
 
 func (c *Client) newRegistrar(service string, instance Instance, options RegisterOptions) (*registrar, *Error) {
@@ -84,6 +85,7 @@ func (c *Client) newRegistrar(service string, instance Instance, options Registe
 		options.Drain = drainDefault
 	}
 	r := &registrar{client: c, service: service, instance: instance, options: options}
+	r.recovery = c.newRecovery("an instance may not be registered", "an instance is registered", "service", service, "instance", instance.ID)
 	var err *Error
 	if r.serviceRoute, err = routeNamed("/v1/services", service); err == nil {
 		r.route, err = routeNamed(r.serviceRoute, instance.ID)
@@ -112,11 +114,10 @@ func (r *registrar) step(ctx context.Context) *Error {
 		r.former.revoke()
 		r.former = nil
 	}
-	if !r.isRegistered {
-		r.log(Logger.Info, "an instance is registered")
+	if !r.hasWorked && !r.isTroubled {
+		r.note(Logger.Info, r.relief)
 	}
-	r.isRegistered = true
-	r.isTroubled = false
+	r.worked()
 	if document.Revision > known {
 		known = document.Revision
 	}
@@ -128,7 +129,7 @@ func (r *registrar) step(ctx context.Context) *Error {
 		}
 	}
 	if err := r.lease.check(); err != nil {
-		r.noteTrouble(err.Detail)
+		r.warn(err.Detail)
 	}
 	return nil
 }
@@ -177,7 +178,7 @@ func (r *registrar) waitForPort(ctx context.Context) {
 			return
 		}
 		if r.client.now()-begun >= portWarningDelay {
-			r.noteTrouble(err.Error())
+			r.warn(err.Error())
 		}
 	}
 }
@@ -207,31 +208,18 @@ func (r *registrar) drain() {
 	}
 	ctx, cancel := r.client.untilClosed(context.Background())
 	defer cancel()
-	r.log(Logger.Info, "an instance is draining")
+	r.note(Logger.Info, "an instance is draining")
 	_, err := r.client.call(ctx, request{
 		method: http.MethodPut, route: r.route + "/drain", query: fields{"lease": r.lease.id},
 		body: encode(object{"draining": true}), lease: r.lease, timeout: r.client.releaseWait,
 	}, nil)
 	if err != nil && ctx.Err() == nil {
 		// The end of the leases takes the instance off the list too, even if its registration is still on its way.
-		r.log(Logger.Warn, "an instance could not be drained", "reason", err.Detail)
+		r.note(Logger.Warn, "an instance could not be drained", "reason", err.Detail)
 		r.lease.revoke()
 		if r.former != nil {
 			r.former.revoke()
 		}
 	}
 	sleep(ctx, r.options.Drain)
-}
-
-// noteTrouble warns once until the instance is registered again.
-func (r *registrar) noteTrouble(reason string) {
-	if !r.isTroubled {
-		r.log(Logger.Warn, "an instance may not be registered; still trying", "reason", reason)
-	}
-	r.isRegistered = false
-	r.isTroubled = true
-}
-
-func (r *registrar) log(level func(Logger, string, ...any), message string, more ...any) {
-	r.client.log.add(level, message, append([]any{"service", r.service, "instance", r.instance.ID}, more...)...)
 }

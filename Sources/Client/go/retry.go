@@ -105,7 +105,10 @@ func (c *Client) retry(ctx context.Context, r request, deadline instant, result 
 			}
 		}
 		mayBeApplied = mayBeApplied || r.isWrite && err.OutcomeUnknown
-		if !err.isTransient {
+		if !err.isTransient && !(r.lease != nil && err.isTurnedAway()) {
+			if err.isBare {
+				c.members.avoid(pace.member)
+			}
 			return origin{}, err.withOutcome(mayBeApplied && !err.isVerdict())
 		}
 		if ctx.Err() == nil && err.weight() >= last.weight() {
@@ -189,8 +192,11 @@ func (p *pace) failed(ctx context.Context, err *Error, deadline instant) {
 	}
 	count := len(c.members.all())
 	isOverloaded := err.Status == http.StatusTooManyRequests
-	c.log.failed(p.member, err, p.failures > count && !isOverloaded)
-	if !isOverloaded {
+	c.log.failed(p.member, err, p.failures > count && err.isTransient && !isOverloaded)
+	if err.Is(ErrAccessDenied) {
+		// The member serves other calls.
+		p.member = c.members.after(p.member)
+	} else if !isOverloaded {
 		p.member = c.members.avoid(p.member)
 	}
 	if p.failures%count != 0 && !isOverloaded {

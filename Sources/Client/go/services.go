@@ -60,7 +60,9 @@ func (c *Client) Instances(ctx context.Context, service string, filter Filter) (
 
 // FollowInstances calls handle with the result of Instances, at first and whenever that changes. It may skip lists,
 // and otherwise behaves like Watch. An outage never looks like an empty list.
-func (c *Client) FollowInstances(ctx context.Context, service string, filter Filter, handle func([]Instance) error) error {
+func (c *Client) FollowInstances(
+	ctx context.Context, service string, filter Filter, handle func([]Instance) error, options ...FollowOption,
+) error {
 	if handle == nil {
 		return nilCallback()
 	}
@@ -68,7 +70,7 @@ func (c *Client) FollowInstances(ctx context.Context, service string, filter Fil
 	if err != nil {
 		return err
 	}
-	return followState(ctx, c, route, filter.query(), serviceDocument.instances, handle)
+	return followState(ctx, c, service, route, filter.query(), serviceDocument.instances, handle, options)
 }
 
 func routeNamed(base, name string) (string, *Error) {

@@ -112,7 +112,7 @@ func (s *starter) start(ctx context.Context, lease *Lease) (*Run, *Error) {
 		}
 		s.outageDeadline = s.deadline
 		route, _ := routeBelow("/v1/locks", s.path)
-		if _, err = lease.claim(ctx, route, LockOptions{}, s.deadline); err == nil {
+		if _, err = lease.claim(ctx, route, LockOptions{}, s.deadline, s.client.newCandidacy(s.path)); err == nil {
 			err = s.ask(ctx, lease)
 		} else if err.Is(ErrLockTimeout) {
 			return nil, nil

@@ -39,15 +39,46 @@ type streamReader interface {
 	gap(reason string) error
 }
 
+// A FollowOption is a setting of Watch, Follow, FollowHolder and FollowInstances.
+type FollowOption struct{ onStale func(bool) }
+
+// OnStale calls tell with true when the handler's latest value may have become stale, and with false when changes
+// arrive again. A member that falls silent is noticed after six seconds. Tell runs on the handler's goroutine.
+func OnStale(tell func(isStale bool)) FollowOption { return FollowOption{tell} }
+
+// A view is the state of a stream that outlives its connections.
+type view struct {
+	*recovery
+	reader  streamReader
+	options []FollowOption
+	// isStale stays false until the reader has had its first value.
+	isStale, hasValue bool
+}
+
+func (v *view) setStale(isStale bool) {
+	v.hasValue = v.hasValue || !isStale
+	if !v.hasValue || v.isStale == isStale {
+		return
+	}
+	v.isStale = isStale
+	for _, option := range v.options {
+		if option.onStale != nil {
+			option.onStale(isStale)
+		}
+	}
+}
+
 // stream passes lines to the reader until that fails or the context ends. It waits out any outage.
-func (c *Client) stream(ctx context.Context, reader streamReader) error {
+// The subject is the path or service that it follows.
+func (c *Client) stream(ctx context.Context, subject string, reader streamReader, options []FollowOption) error {
 	ctx, cancel := c.untilClosed(ctx)
 	defer cancel()
+	v := &view{recovery: c.newRecovery("a view is stale", "a view is current again", "of", subject), reader: reader, options: options}
 	for pace := c.newPace(); ; {
 		if err := c.interruption(ctx); err != nil {
 			return err
 		}
-		end, err := c.readStream(ctx, pace, reader)
+		end, err := c.readStream(ctx, pace, v)
 		switch {
 		case err != nil:
 			return err
@@ -55,20 +86,24 @@ func (c *Client) stream(ctx context.Context, reader streamReader) error {
 			if err := reader.gap(end.Detail); err != nil {
 				return err
 			}
-		case !end.isTransient:
+		case end.isTransient || v.outlasts(end):
+		case !end.isTurnedAway() || scopeOf(ctx).leaseIn(c) == nil:
 			return end
+		}
+		if ctx.Err() == nil {
+			v.setStale(true)
 		}
 		pace.failed(ctx, end, never)
 	}
 }
 
 // readStream reads one connection. It returns why that has ended, or else the error that ends the call.
-func (c *Client) readStream(ctx context.Context, p *pace, reader streamReader) (*Error, error) {
+func (c *Client) readStream(ctx context.Context, p *pace, v *view) (*Error, error) {
 	connection, cancel := context.WithCancel(ctx)
 	defer cancel()
 	silence := time.AfterFunc(c.attemptTimeout+replyGrace, cancel)
 	defer silence.Stop()
-	r := reader.request()
+	r := v.reader.request()
 	r.method = http.MethodGet
 	r.query = r.query.with("progress", milliseconds(streamProgress)).with("timeout", milliseconds(attemptTimeout))
 	response, end := c.open(connection, p.member, r)
@@ -76,6 +111,7 @@ func (c *Client) readStream(ctx context.Context, p *pace, reader streamReader) (
 		return end.withOutcome(false), nil
 	}
 	defer response.Body.Close()
+	v.worked()
 	lines := bufio.NewScanner(timedReader{response.Body, silence})
 	lines.Buffer(nil, replyBytesMax)
 	for lines.Scan() {
@@ -95,8 +131,11 @@ func (c *Client) readStream(ctx context.Context, p *pace, reader streamReader) (
 		if err := c.interruption(ctx); err != nil {
 			return nil, err
 		}
-		if err := reader.read(l); err != nil {
+		if err := v.reader.read(l); err != nil {
 			return nil, err
+		}
+		if l.Type != "initial" && (l.Part == 0 || l.Last) {
+			v.setStale(false)
 		}
 	}
 	err := lines.Err()
@@ -130,9 +169,10 @@ type stateReader[Document, State any] struct {
 }
 
 func followState[Document, State any](
-	ctx context.Context, c *Client, route string, query fields, convert func(Document) State, handle func(State) error,
+	ctx context.Context, c *Client, subject, route string, query fields,
+	convert func(Document) State, handle func(State) error, options []FollowOption,
 ) error {
-	return c.stream(ctx, &stateReader[Document, State]{route, query.with("watch", ""), convert, handle, nil})
+	return c.stream(ctx, subject, &stateReader[Document, State]{route, query.with("watch", ""), convert, handle, nil}, options)
 }
 
 func (s *stateReader[Document, State]) request() request {

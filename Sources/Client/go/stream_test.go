@@ -93,8 +93,8 @@ func TestAFollowerOutlastsAnOutageAtItsStartAndSkipsRepeats(t *testing.T) {
 	first.refuse(503, "no_leader")
 	s.expect("GET").lines(one, `{"type":"progress","revision":9}`, `{"type":"end","reason":"stopping"}`)
 	s.expect("GET").lines(one, `{"instances":[]}`, `{"type":"end","reason":"forbidden"}`)
-	s.expect("GET").refuse(403, "forbidden")
-	expectError(t, receive(t, result, "the refusal"), ErrAccessDenied)
+	s.expect("GET").refuse(400, "invalid_request")
+	expectError(t, receive(t, result, "the refusal"), ErrInvalid)
 	expectEqual(t, fmt.Sprint(len(lists), <-lists, <-lists), "2 1 0")
 }
 

@@ -51,9 +51,9 @@ type eventDocument struct {
 // Watch calls handle with a snapshot, and then with every change, once and in order. The node need not exist. If the
 // cluster no longer has the changes that were missed during an outage, there is a new snapshot.
 //
-// Watch waits out any outage, also at its start. It returns when handle fails, the context ends, or the cluster
-// refuses the watch.
-func (c *Client) Watch(ctx context.Context, path string, options WatchOptions, handle func(Update) error) error {
+// Watch waits out any outage, also at its start. Once it has worked, it also logs and outlasts a refusal of the access
+// token and a proxy's error page. It returns when handle fails, the context ends, or the cluster refuses it at first.
+func (c *Client) Watch(ctx context.Context, path string, options WatchOptions, handle func(Update) error, more ...FollowOption) error {
 	if handle == nil {
 		return nilCallback()
 	}
@@ -65,14 +65,14 @@ func (c *Client) Watch(ctx context.Context, path string, options WatchOptions, h
 	}
 	// A revision means something else in a cluster that has been rebuilt since the caller read it.
 	cluster, _ := c.cluster.Load().(string)
-	return c.stream(ctx, &watcher{
+	return c.stream(ctx, path, &watcher{
 		path: path, options: options, handle: handle, known: options.After, isSynced: options.After != 0, cluster: cluster,
-	})
+	}, more)
 }
 
 // Follow calls handle with the node, or with nil while there is none: at first, and after each change. It otherwise
 // behaves like Watch.
-func (c *Client) Follow(ctx context.Context, path string, handle func(*Node) error) error {
+func (c *Client) Follow(ctx context.Context, path string, handle func(*Node) error, options ...FollowOption) error {
 	if handle == nil {
 		return nilCallback()
 	}
@@ -84,7 +84,7 @@ func (c *Client) Follow(ctx context.Context, path string, handle func(*Node) err
 			return handle(&update.Changes[last].Node)
 		}
 		return handle(nil)
-	})
+	}, options...)
 }
 
 type watcher struct {

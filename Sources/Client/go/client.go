@@ -53,6 +53,7 @@ type Client struct {
 	slots chan struct{}
 	// Tests replace the clock, and the limits that count in real time.
 	now                         func() instant
+	untilWall                   func(time.Time) time.Duration
 	attemptTimeout, releaseWait time.Duration
 	// cluster is the id of the cluster that has answered last.
 	cluster   atomic.Value
@@ -92,6 +93,7 @@ func New(config Config) (*Client, error) {
 		log:       &logQueue{logger: config.Logger},
 		writers:   &writerPool{},
 		inherited: inherited,
+		untilWall: time.Until,
 		slots:     make(chan struct{}, callsMax),
 		running:   map[*context.CancelFunc]struct{}{},
 		pending:   map[chan struct{}]struct{}{},

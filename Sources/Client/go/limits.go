@@ -66,7 +66,15 @@ const (
 	// A job on a calendar is rare and often long, so a short outage must neither stop nor skip it.
 	cronTTLDefault = 150 * time.Second
 	cronOutageWait = 10 * time.Minute
-	// RunEach asks at least this often, in case its schedule was changed or forgotten, and this soon after a failure.
+	// The cluster lets an occurrence start this long after its time.
+	lateDefault = time.Hour
+	// The pause between the runs of a failing job doubles from retryPauseMin to retryPauseMax.
+	retryPauseMin = time.Second
+	retryPauseMax = time.Minute
+	// RunOnce may be called every minute, so the callers of a job that always fails must not pile up.
+	retryWaitDefault = 10 * time.Minute
+	// RunEach asks about a calendar at least this often, in case it was changed or forgotten, and this often while
+	// enough others wait for its lock.
 	scheduleSleepMax = 10 * time.Minute
 	schedulePause    = 5 * time.Second
 	// For the last scheduleSleepMax before its time a call asks this often, in case a new leader has another clock.

@@ -202,14 +202,17 @@ func (p *pace) failed(ctx context.Context, err *Error, deadline instant) {
 	if p.failures%count != 0 && !isOverloaded {
 		return
 	}
-	// The clock's low digits are random enough to keep clients from coming back together.
-	pause := p.backoff/2 + c.now()%(p.backoff/2)
+	pause := jittered(p.backoff, c.now())
 	if pause < err.retryAfter {
 		pause = err.retryAfter
 	}
 	p.backoff = shorter(2*p.backoff, backoffMax)
 	sleep(ctx, shorter(pause, deadline-c.now()))
 }
+
+// jittered returns between half and all of a pause. The clock's low digits are random enough to keep clients from
+// coming back together.
+func jittered(pause time.Duration, now instant) time.Duration { return pause/2 + now%(pause/2) }
 
 // A writer numbers its writes, so that the cluster applies each only once. It has one write in flight at a time, so
 // the cluster keeps only its latest outcome.

@@ -1,10 +1,6 @@
 package concord
 
-import (
-	"context"
-	"errors"
-	"time"
-)
+import "time"
 
 // A Schedule says when a job is due, by the leader's clock.
 type Schedule struct {
@@ -48,6 +44,16 @@ func (s Schedule) check() *Error {
 	return nil
 }
 
+// earlyMargin is at least the time before a period in which a start counts for that period. It is zero for Cron.
+func (s Schedule) earlyMargin() time.Duration { return shorter(s.shortest/10, time.Minute) }
+
+func (s Schedule) lateLimit() time.Duration {
+	if s.late == 0 {
+		return lateDefault
+	}
+	return s.late
+}
+
 func (s Schedule) document() object {
 	if !s.isCron {
 		return object{"period": s.period, "offset": milliseconds(s.offset)}
@@ -67,12 +73,27 @@ type RunOptions struct {
 	// TTL is that of the lock, as in LockOptions. With Cron, the default is 150 seconds.
 	TTL time.Duration
 	// Retry also runs the job if the period has had runs, but none has succeeded. Work may then repeat.
+	//
+	// After its own failure, a process tries again with pauses that grow from a second to a minute, until the period
+	// ends or a Cron schedule's run is Late. RunOnce starts no retry later than Wait, or else ten minutes, after its call.
 	Retry bool
+	// Stop ends the call gracefully when it is closed: the waiting ends, and a run that has started goes on with its
+	// context intact. The Done channel of signal.NotifyContext suits it.
+	Stop <-chan struct{}
 	// Wait limits the wait for the lock, which ends with the period at the latest. It is also how long to wait for a
 	// cluster that is unavailable, instead of Config.Timeout or, with Cron, ten minutes.
 	Wait time.Duration
 	// For names a past time, such as "2027-03-04T07:00", whose run is to be made up for.
 	For string
+}
+
+func (o RunOptions) isStopped() bool {
+	select {
+	case <-o.Stop:
+		return true
+	default:
+		return false
+	}
 }
 
 // A Run is one start of a scheduled job.
@@ -82,74 +103,4 @@ type Run struct {
 	PeriodStart, PeriodEnd time.Time
 	// Occurrence is PeriodStart as a time of a Cron schedule's zone, such as "2027-03-04T07:00", and otherwise empty.
 	Occurrence string
-}
-
-// RunOnce runs job under the lock at path, unless the current period has had its run or the lock is not free in time.
-// It returns whether it has called job. A call that comes slightly early waits for its period. The cluster records a
-// success if job returns nil while its context lasts, and otherwise a failure.
-//
-// The rules of WithLock apply, and a result that cannot be recorded counts as ErrLeaseLost. After ErrOutcomeUnknown,
-// the period may be used up although job was not called.
-func (c *Client) RunOnce(
-	ctx context.Context, path string, schedule Schedule, options RunOptions, job func(context.Context, *Run) error,
-) (bool, error) {
-	for awaited := ""; ; {
-		s := &starter{client: c, path: path, schedule: schedule, options: options}
-		err := s.run(ctx, job)
-		// A caller whose clock is far ahead would otherwise be early for one occurrence after another.
-		if err != nil || s.answer.Outcome != "early" || awaited != "" && awaited != s.answer.Occurrence {
-			return s.wasCalled, err
-		}
-		awaited = s.answer.Occurrence
-		c.sleepUntilDue(ctx, s.answer.pause())
-	}
-}
-
-// RunEach is RunOnce for every time of a Cron schedule. A failed run, a lost lock, an outage, a full state or a wrong
-// clock is logged, and does not end it. It returns when the context ends, or the cluster refuses the schedule.
-func (c *Client) RunEach(
-	ctx context.Context, path string, schedule Schedule, options RunOptions, job func(context.Context, *Run) error,
-) error {
-	if !schedule.isCron || options.For != "" {
-		return invalid("RunEach needs a Cron schedule, and does not take For")
-	}
-	var after int64
-	for {
-		s := &starter{client: c, path: path, schedule: schedule, options: options, after: after}
-		err := s.run(ctx, job)
-		if stop := c.interruption(ctx); stop != nil {
-			return stop
-		}
-		pause := backoffMin
-		switch {
-		case s.answer.Outcome == "started":
-			after = s.answer.PeriodStart
-			if err != nil {
-				c.log.add(Logger.Error, "a run has failed", "lock", path, "occurrence", s.answer.Occurrence, "error", err)
-			}
-		case errors.Is(err, ErrInvalid) || errors.Is(err, ErrAccessDenied):
-			return err
-		case err != nil:
-			c.log.add(Logger.Warn, "a schedule cannot be followed; still trying", "lock", path, "error", err)
-			pause = schedulePause
-		case s.answer.Outcome == "blocked" && s.answer.wait() == 0:
-			pause = schedulePause
-		case s.answer.Outcome == "blocked":
-			pause = backoffMax
-		default:
-			pause = s.answer.pause()
-		}
-		c.sleepUntilDue(ctx, pause)
-	}
-}
-
-// sleepUntilDue also ends if a suspension or a jump of the wall clock has brought the time.
-func (c *Client) sleepUntilDue(ctx context.Context, wait time.Duration) {
-	ctx, cancel := c.untilClosed(ctx)
-	defer cancel()
-	wait = longer(time.Millisecond, wait)
-	end, wallEnd := c.now()+wait, time.Now().Round(0).Add(wait)
-	for ; wait > 0 && ctx.Err() == nil; wait = shorter(end-c.now(), time.Until(wallEnd)) {
-		sleep(ctx, shorter(wait, time.Second))
-	}
 }

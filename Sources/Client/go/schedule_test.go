@@ -11,6 +11,7 @@ import (
 const (
 	starts  = "POST /v1/schedules/a"
 	started = `{"outcome":"started","token":7}`
+	due     = `{"outcome":"blocked","wait_ms":3600000}`
 )
 
 var errSkipped = errors.New("skipped")
@@ -23,7 +24,9 @@ func (s *stage) runOnce(schedule Schedule, job func(context.Context, *Run) error
 		}
 		return err
 	})
-	s.expect("POST /v1/leases?").grant(leaseID)
+	if !schedule.isCron {
+		s.expect("POST /v1/leases?").grant(leaseID)
+	}
 	return result
 }
 
@@ -80,43 +83,26 @@ func TestAnEarlyStartWaitsUnderTheLockForItsPeriod(t *testing.T) {
 	receive(t, called, "the job")
 }
 
-func TestAnInterruptedJobHasFailed(t *testing.T) {
+func TestAnEarlyCallOfACalendarTakesALeaseOnlyWhenItIsDue(t *testing.T) {
 	s := newStage(t)
-	result := s.runOnce(Every(time.Hour), func(context.Context, *Run) error {
-		s.stop()
-		return nil
-	})
-	s.expect(starts).reply(201, started)
-	expectEqual(t, strings.Contains(s.expect("PATCH").reply(200, "{}").body, `"succeeded":false`), true)
-	s.expect("GET /v1/locks/a").reply(200, heldBy(leaseID, 7))
-	s.expect("DELETE").reply(200, "{}")
-	expectError(t, receive(t, result, "the result"), context.Canceled)
-}
-
-func TestAnEarlyCallOfACalendarAsksAgainWithoutALease(t *testing.T) {
-	s := newStage(t)
-	result := s.runOnce(Cron("0 7 * * *", ""), doNothing)
-	s.expect(starts).reply(200, `{"outcome":"early","wait_ms":40000,"conflict":true}`)
-	s.expect("DELETE").reply(200, "{}")
-	s.expectNone("POST /v1/leases?")
-	s.at(40)
-	expectEqual(t, s.expect("POST /v1/leases?").grant(leaseID).body, `{"ttl":"150000ms"}`)
+	result := s.runOnce(daily, doNothing)
+	s.look(`{"outcome":"early","wait_ms":40000,"conflict":true}`)
+	s.expectPause(19, 40)
+	s.look(due)
+	expectEqual(t, s.expect(grants).grant(leaseID).body, `{"ttl":"150000ms"}`)
 	s.expect(starts).reply(200, `{"outcome":"skipped","wait_ms":1}`)
 	s.expect("DELETE").reply(200, "{}")
 	expectError(t, receive(t, result, "the result"), errSkipped)
-	until(t, "the conflict is logged", func() bool { return s.log.add("") == "warn " })
+	s.expectLog("warn ")
 }
 
 func TestAnEarlyCallAsksAgainMeanwhileButWaitsForOnlyOneOccurrence(t *testing.T) {
 	s := newStage(t)
-	result := s.runOnce(Cron("0 7 * * *", ""), doNothing)
-	s.expect(starts).reply(200, `{"outcome":"early","occurrence":"a","wait_ms":290000}`)
-	s.expect("DELETE").reply(200, "{}")
-	s.expectNone("POST /v1/leases?")
+	result := s.runOnce(daily, doNothing)
+	s.look(`{"outcome":"early","occurrence":"a","wait_ms":290000}`)
+	s.expectNone("POST")
 	s.at(scheduleNearSleep.Seconds())
-	s.expect("POST /v1/leases?").grant(leaseID)
-	s.expect(starts).reply(200, `{"outcome":"early","occurrence":"b","wait_ms":1}`)
-	s.expect("DELETE").reply(200, "{}")
+	s.look(`{"outcome":"early","occurrence":"b","wait_ms":1}`)
 	expectError(t, receive(t, result, "the result"), errSkipped)
 }
 
@@ -125,68 +111,43 @@ func TestWithoutRoomForALeaseOnlyARunThatIsDueIsAnError(t *testing.T) {
 		outcome := outcome
 		t.Run(outcome, func(t *testing.T) {
 			s := newStage(t)
-			result := start(func() error {
-				_, err := s.client.RunOnce(s.ctx, "/a", Cron("0 7 * * *", ""), RunOptions{}, doNothing)
-				return err
-			})
-			s.expect("POST /v1/leases?").refuse(507, "no_space")
-			question := s.expect(starts).reply(200, `{"outcome":"`+outcome+`","passed_over":"2030-03-04T05:00"}`)
-			expectEqual(t, strings.Contains(question.body, "lease"), false)
-			expectEqual(t, receive(t, result, "the result") == nil, outcome == "skipped")
-			until(t, "the run that is passed over is logged", func() bool { return s.log.add("") == "warn " })
+			result := s.runOnce(daily, doNothing)
+			s.look(`{"outcome":"` + outcome + `","wait_ms":1000,"passed_over":"2030-03-04T05:00"}`)
+			if outcome == "blocked" {
+				s.expect(grants).refuse(507, "no_space")
+			}
+			expectEqual(t, receive(t, result, "the result") == errSkipped, outcome == "skipped")
+			s.expectLog("warn ")
 		})
 	}
 }
 
 func TestRunEachOutlastsAWrongClockAtItsStart(t *testing.T) {
 	s := newStage(t)
-	start(func() error { return s.client.RunEach(s.ctx, "/a", Cron("0 7 * * *", ""), RunOptions{}, doNothing) })
-	s.expect("POST /v1/leases?").grant(leaseID)
+	s.runEach(daily, RunOptions{}, doNothing)
 	s.expect(starts).reply(409, `{"code":"conflict"}`)
-	s.expect("DELETE").reply(200, "{}")
-	until(t, "it asks again", func() bool {
-		s.clock.Add(int64(10 * time.Millisecond))
-		return len(s.arrivals) > 0
-	})
-	s.expect("POST /v1/leases?")
+	s.nextLook()
 }
 
-func TestRunEachOutlastsAFailedJobButNotARefusal(t *testing.T) {
+func TestRunEachOutlastsAJobThatIsRefused(t *testing.T) {
 	s := newStage(t)
-	result := start(func() error {
-		return s.client.RunEach(s.ctx, "/a", Cron("0 7 * * *", ""), RunOptions{Retry: true}, func(context.Context, *Run) error {
-			return ErrAccessDenied
-		})
-	})
-	s.expect("POST /v1/leases?").grant(leaseID)
-	s.expect(starts).reply(201, `{"outcome":"started","token":7,"time_ms":9000,"period_start_ms":8000}`)
-	s.expect("PATCH").reply(200, "{}")
-	s.expect("GET /v1/locks/a").reply(200, heldBy(leaseID, 7))
-	s.expect("DELETE").reply(200, "{}")
-	s.expect("POST /v1/leases?").grant(leaseID)
-	expectEqual(t, strings.Contains(s.expect(starts).refuse(403, "forbidden").body, `"after_ms":8000`), true)
-	s.expect("DELETE").reply(200, "{}")
-	expectError(t, receive(t, result, "the result"), ErrAccessDenied)
+	s.runEach(daily, RunOptions{}, func(context.Context, *Run) error { return ErrAccessDenied })
+	s.look(due)
+	s.begin("86408000")
+	expectEqual(t, s.finish(), false)
+	expectEqual(t, strings.Contains(s.nextLook().body, `"after_ms":8000`), true)
 }
 
 func TestRunEachAsksTheNextMemberIfOneLacksTheZoneAndOutlastsAllLackingIt(t *testing.T) {
 	s := newStage(t)
-	start(func() error {
-		return s.client.RunEach(s.ctx, "/a", Cron("0 7 * * *", "Europe/London"), RunOptions{TTL: 24 * time.Hour}, doNothing)
-	})
-	s.expect("POST /v1/leases?").grant(leaseID)
+	s.runEach(Cron("0 7 * * *", "Europe/London"), RunOptions{}, doNothing)
 	for member := 0; member < 3; member++ {
 		expectEqual(t, s.expect(starts).refuse(503, "recovering").member, member)
 	}
 	last := s.expect(starts)
 	s.at(cronOutageWait.Seconds())
 	last.refuse(503, "recovering")
-	s.expect("DELETE").reply(200, "{}")
-	until(t, "it asks again", func() bool {
-		s.clock.Add(int64(10 * time.Millisecond))
-		return len(s.arrivals) > 0
-	})
-	s.expect("POST /v1/leases?").grant(leaseID)
-	s.expect(starts).reply(201, started)
-	s.expect("PATCH")
+	s.nextLook().reply(200, due)
+	s.begin("86408000")
+	expectEqual(t, s.finish(), true)
 }

@@ -2,24 +2,21 @@ package concord
 
 import (
 	"context"
+	"fmt"
 	"net/http"
+	"runtime/debug"
 	"time"
 )
 
 // A starter asks for one run, and carries it out if it has started.
 type starter struct {
-	client      *Client
-	path, route string
-	schedule    Schedule
-	options     RunOptions
-	// after, if set, rules out the times up to it, in milliseconds since 1970.
-	after int64
-
+	*runner
+	route string
 	// deadline is the end of the caller's wait or, if that is sooner, of the period in which the wait began.
-	deadline                  instant
-	outageDeadline            instant
-	answer                    startDocument
-	mayHaveStarted, wasCalled bool
+	deadline                   instant
+	outageDeadline, answeredAt instant
+	answer                     startDocument
+	mayHaveStarted, wasCalled  bool
 }
 
 type startDocument struct {
@@ -42,14 +39,36 @@ func (d startDocument) wait() time.Duration {
 	return time.Duration(left) * time.Millisecond
 }
 
-// pause is how long to sleep before asking again for the next run.
-func (d startDocument) pause() time.Duration {
-	longest := shorter(longer(d.wait()-scheduleSleepMax, scheduleNearSleep), scheduleSleepMax)
-	return shorter(d.wait(), longest)
+// until returns how long it is until a time of the leader's clock, in milliseconds since 1970.
+func (s *starter) until(moment int64) time.Duration {
+	return time.Duration(moment-s.answer.Time)*time.Millisecond - (s.client.now() - s.answeredAt)
 }
 
-func (s *starter) run(ctx context.Context, job func(context.Context, *Run) error) error {
-	if job == nil {
+// pause is how long to sleep before asking again for the next run.
+func (s *starter) pause() time.Duration {
+	a, periodLeft := s.answer, s.until(s.answer.PeriodEnd)
+	switch {
+	case !s.schedule.isCron && (a.Outcome != "blocked" || periodLeft <= s.schedule.earlyMargin()):
+		// A question about a period needs a lease, which is a write, so there is one in each period.
+		return periodLeft
+	case a.Outcome == "blocked" && a.wait() == 0:
+		return schedulePause
+	case a.Outcome == "blocked":
+		return backoffMax
+	}
+	longest := shorter(longer(a.wait()-scheduleSleepMax, scheduleNearSleep), scheduleSleepMax)
+	return longer(time.Millisecond, shorter(a.wait(), longest))
+}
+
+func (s *starter) periodName() string {
+	if s.answer.Occurrence != "" {
+		return s.answer.Occurrence
+	}
+	return time.UnixMilli(s.answer.PeriodStart).UTC().Format(time.RFC3339)
+}
+
+func (s *starter) run(ctx context.Context) error {
+	if s.job == nil {
 		return nilCallback()
 	}
 	c := s.client
@@ -65,20 +84,23 @@ func (s *starter) run(ctx context.Context, job func(context.Context, *Run) error
 	} else if s.schedule.isCron {
 		s.outageDeadline = c.now() + cronOutageWait
 	}
-	if s.options.TTL == 0 && s.schedule.isCron {
-		s.options.TTL = cronTTLDefault
+	// A question without a lease starts nothing, takes no revision, and needs no room in the state.
+	if s.schedule.isCron && s.options.For == "" {
+		if err := s.ask(s.waiting, nil); err != nil || s.answer.Outcome != "blocked" {
+			return asError(err)
+		}
+		if s.answer.wait() == 0 {
+			return nil
+		}
 	}
 	for {
-		lease, err := c.grant(ctx, s.options.TTL, s.outageDeadline)
+		lease, err := c.grant(s.waiting, s.options.TTL, s.outageDeadline)
 		if err != nil {
-			if (err.Code == "no_space" || err.Code == "limit_exceeded") && s.findsNothingDue(ctx) {
-				return nil
-			}
 			return err
 		}
 		run, err := s.start(ctx, lease)
 		if run != nil {
-			return s.work(ctx, run, job)
+			return s.work(ctx, run)
 		}
 		lease.giveUp()
 		if err == nil {
@@ -91,11 +113,6 @@ func (s *starter) run(ctx context.Context, job func(context.Context, *Run) error
 	}
 }
 
-// findsNothingDue asks without a lease, which starts nothing and needs no room in the state.
-func (s *starter) findsNothingDue(ctx context.Context) bool {
-	return s.schedule.isCron && s.options.For == "" && s.send(ctx, nil) == nil && s.answer.Outcome != "blocked"
-}
-
 // start returns no run and no error if the run is not this caller's. One request takes the lock and records the run.
 // If the lock is held, the lease waits for it, and asks again as its holder.
 func (s *starter) start(ctx context.Context, lease *Lease) (*Run, *Error) {
@@ -104,7 +121,7 @@ func (s *starter) start(ctx context.Context, lease *Lease) (*Run, *Error) {
 		left := s.answer.wait()
 		if s.answer.Wait == nil {
 			// A start shortly before a period counts for it, so its own callers take over from then on.
-			left -= shorter(s.schedule.shortest/10, time.Minute)
+			left -= s.schedule.earlyMargin()
 		}
 		s.deadline = shorter(s.deadline, s.client.now()+left)
 		if s.client.now() >= s.deadline {
@@ -112,7 +129,7 @@ func (s *starter) start(ctx context.Context, lease *Lease) (*Run, *Error) {
 		}
 		s.outageDeadline = s.deadline
 		route, _ := routeBelow("/v1/locks", s.path)
-		if _, err = lease.claim(ctx, route, LockOptions{}, s.deadline, s.client.newCandidacy(s.path)); err == nil {
+		if _, err = lease.claim(s.waiting, route, LockOptions{}, s.deadline, s.recovery); err == nil {
 			err = s.ask(ctx, lease)
 		} else if err.Is(ErrLockTimeout) {
 			return nil, nil
@@ -127,6 +144,7 @@ func (s *starter) start(ctx context.Context, lease *Lease) (*Run, *Error) {
 }
 
 // ask pursues an unknown outcome for as long as the lease lives, because a repeated start gets the same answer.
+// RunOptions.Stop must not cancel a request with a lease, which may start a run.
 func (s *starter) ask(ctx context.Context, lease *Lease) *Error {
 	ctx = withScope(ctx, lease, nil)
 	for {
@@ -136,8 +154,9 @@ func (s *starter) ask(ctx context.Context, lease *Lease) *Error {
 			return nil
 		}
 		s.mayHaveStarted = s.mayHaveStarted || err.OutcomeUnknown
+		isOver := s.client.now() >= s.outageDeadline || s.options.isStopped()
 		// A conflict that may pass waits for an upgrade, which is no outage.
-		if !err.isTransient || err.Is(ErrConflict) || !s.mayHaveStarted && s.client.now() >= s.outageDeadline {
+		if !err.isTransient || err.Is(ErrConflict) || !s.mayHaveStarted && isOver {
 			return err
 		}
 	}
@@ -146,11 +165,13 @@ func (s *starter) ask(ctx context.Context, lease *Lease) *Error {
 func (s *starter) send(ctx context.Context, lease *Lease) *Error {
 	c := s.client
 	var answer startDocument
-	r := request{method: http.MethodPost, route: s.route, body: s.question(lease), isWrite: true, timeout: runStartTimeout}
+	r := request{method: http.MethodPost, route: s.route, body: s.question(lease), isWrite: lease != nil, timeout: runStartTimeout}
 	if _, err := c.call(ctx, r, &answer); err != nil {
 		return err
 	}
 	s.answer = answer
+	s.answeredAt = c.now()
+	s.worked()
 	if answer.Conflict {
 		c.log.add(Logger.Warn, "another caller gives this lock a different schedule", "lock", s.path)
 	}
@@ -176,7 +197,7 @@ func (s *starter) question(lease *Lease) []byte {
 	return encode(document)
 }
 
-func (s *starter) work(ctx context.Context, run *Run, job func(context.Context, *Run) error) error {
+func (s *starter) work(ctx context.Context, run *Run) error {
 	fence := run.Fence()
 	_, err := run.run(ctx, &fence, func(ctx context.Context) error {
 		succeeded := false
@@ -188,13 +209,9 @@ func (s *starter) work(ctx context.Context, run *Run, job func(context.Context, 
 			return err
 		}
 		s.wasCalled = true
-		if err := job(ctx, run); err != nil {
-			return err
-		}
-		// A job that was interrupted may have left early without saying so.
-		stop := s.client.interruption(ctx)
-		succeeded = stop == nil
-		return asError(stop)
+		err := recovering(func() error { return s.job(ctx, run) })
+		succeeded = err == nil
+		return err
 	})
 	if stop, ok := err.(*Error); ok && !s.wasCalled {
 		return stop.withOutcome(true)
@@ -202,16 +219,36 @@ func (s *starter) work(ctx context.Context, run *Run, job func(context.Context, 
 	return err
 }
 
-// record tries for as long as the lease lasts, even if the caller's context has ended.
+// recovering turns a panic of the caller's code into an error.
+func recovering(call func() error) (err error) {
+	hasReturned := false
+	defer func() {
+		if value := recover(); !hasReturned {
+			cause, _ := value.(error)
+			err = &Error{Code: "panic", Detail: fmt.Sprintf("%v\n%s", value, debug.Stack()), cause: cause}
+		}
+	}()
+	err = call()
+	hasReturned = true
+	return err
+}
+
+// record tries for as long as the lease lasts, even if the caller's context has ended. It gives a refusal one TTL to
+// pass, because the lease may be renewed for ever.
 func (s *starter) record(run *Run, succeeded bool) {
+	c := s.client
 	ctx := withScope(context.Background(), run.Lease, nil)
 	body := encode(object{"lease": run.id, "token": run.Token, "succeeded": succeeded})
-	for {
-		_, err := s.client.call(ctx, request{method: http.MethodPatch, route: s.route, body: body, isWrite: true}, nil)
-		if err != nil && !err.isTransient {
+	for end := c.now() + run.ttl; ; {
+		_, err := c.call(ctx, request{method: http.MethodPatch, route: s.route, body: body, isWrite: true}, nil)
+		switch {
+		case err == nil:
+			return
+		case err.isTransient:
+		case err.mayPass() && c.now() < end:
+			sleep(ctx, refusalPause)
+		default:
 			run.lose("the result could not be recorded: " + err.Detail)
-		}
-		if err == nil || !err.isTransient {
 			return
 		}
 	}

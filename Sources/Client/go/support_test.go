@@ -87,6 +87,7 @@ func newSerialStage(t *testing.T) *stage {
 		t.Fatal(err)
 	}
 	s.client.now = func() instant { return instant(s.clock.Load()) }
+	s.client.untilWall = func(time.Time) time.Duration { return never }
 	// Attempts time out in real time, which a busy machine must not bring about.
 	s.client.attemptTimeout = testPatience
 	s.client.releaseWait = testPatience

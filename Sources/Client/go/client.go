@@ -219,10 +219,32 @@ func (c *Client) interruption(ctx context.Context) *Error {
 	if err := scopeOf(ctx).check(); err != nil {
 		return err
 	}
-	if err := ctx.Err(); err != nil {
-		return &Error{Code: "cancelled", Detail: err.Error(), cause: err}
+	if ctx.Err() != nil {
+		return cancelled(ctx)
 	}
 	return nil
+}
+
+func cancelled(ctx context.Context) *Error {
+	return &Error{Code: "cancelled", Detail: ctx.Err().Error(), cause: ctx.Err()}
+}
+
+// isClosed is false for the nil channel.
+func isClosed(channel <-chan struct{}) bool {
+	select {
+	case <-channel:
+		return true
+	default:
+		return false
+	}
+}
+
+func orDefault[T comparable](value, fallback T) T {
+	var zero T
+	if value == zero {
+		return fallback
+	}
+	return value
 }
 
 // sleep returns early if the context ends.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"concord.invalid/concord.git/Sources/Client/go/internal/testhook"
 )
 
 // RunOnce runs job under the lock at path, unless the current period has had its run or the lock is not free in time.
@@ -33,7 +35,7 @@ func (c *Client) RunOnce(
 			break
 		}
 		r.noteFailure(s, err, pause)
-		if c.sleepUntilDue(r.waiting, pause); r.waiting.Err() != nil {
+		if r.sleep(pause); r.waiting.Err() != nil {
 			break
 		}
 		next, nextError := r.try(ctx)
@@ -71,7 +73,7 @@ func (c *Client) RunEach(
 			r.warn(err.Error())
 			pause = backoffMax
 		}
-		c.sleepUntilDue(r.waiting, pause)
+		r.sleep(pause)
 		if stop := c.interruption(ctx); stop != nil || options.isStopped() {
 			return asError(stop)
 		}
@@ -93,6 +95,8 @@ type runner struct {
 	// backoff limits the next pause between the runs for the period that begins at failedPeriod.
 	backoff      time.Duration
 	failedPeriod int64
+	// dueCount is how often a test had made the job due at the last question.
+	dueCount int
 }
 
 func (c *Client) newRunner(
@@ -120,8 +124,19 @@ func (c *Client) newRunner(
 
 // try asks for one run, and carries it out if it has started.
 func (r *runner) try(ctx context.Context) (*starter, error) {
+	if count := r.countDue(); count != r.dueCount {
+		r.dueCount = count
+		r.after = 0
+		if r.schedule.isCron {
+			r.schedule.late = lateMax
+		}
+	}
 	s := &starter{runner: r}
 	return s, s.run(ctx)
+}
+
+func (r *runner) countDue() int {
+	return testhook.DueCount(testhook.Job{URL: r.client.members.endpoints[0].url, Path: r.path})
 }
 
 // awaitRun is try for a call that may be early.
@@ -133,7 +148,7 @@ func (r *runner) awaitRun(ctx context.Context) (*starter, error) {
 			return s, err
 		}
 		awaited = s.answer.Occurrence
-		r.client.sleepUntilDue(r.waiting, s.pause())
+		r.sleep(s.pause())
 	}
 }
 
@@ -162,7 +177,7 @@ func (r *runner) retryPause(s *starter) (time.Duration, bool) {
 	r.backoff = shorter(2*r.backoff, retryPauseMax)
 	left := s.until(s.answer.PeriodEnd) - r.schedule.earlyMargin()
 	if r.schedule.isCron {
-		left = shorter(left, s.until(s.answer.PeriodStart)+r.schedule.lateLimit())
+		left = shorter(left, s.until(s.answer.PeriodStart)+orDefault(r.schedule.late, lateDefault))
 	}
 	return pause, r.options.Retry && (pause < left || r.options.For != "")
 }
@@ -171,12 +186,16 @@ func (r *runner) noteFailure(s *starter, err error, pause time.Duration) {
 	r.note(Logger.Error, "a run has failed, and is to be retried", "period", s.periodName(), "in", pause.Round(time.Millisecond), "error", err)
 }
 
+func (r *runner) sleep(wait time.Duration) {
+	r.client.sleepUntilDue(r.waiting, wait, func() bool { return r.countDue() != r.dueCount })
+}
+
 // sleepUntilDue also ends if a suspension or a jump of the wall clock has brought the time.
-func (c *Client) sleepUntilDue(ctx context.Context, wait time.Duration) {
+func (c *Client) sleepUntilDue(ctx context.Context, wait time.Duration, isDue func() bool) {
 	ctx, cancel := c.untilClosed(ctx)
 	defer cancel()
 	end, wallEnd := c.now()+wait, time.Now().Round(0).Add(wait)
-	for ; wait > 0 && ctx.Err() == nil; wait = shorter(end-c.now(), c.untilWall(wallEnd)) {
-		sleep(ctx, shorter(wait, time.Second))
+	for ; wait > 0 && ctx.Err() == nil && !isDue(); wait = shorter(end-c.now(), c.untilWall(wallEnd)) {
+		sleep(ctx, shorter(wait, scheduleTick))
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"concord.invalid/concord.git/Sources/Client/go/internal/testhook"
 )
 
 // A keeper renews all leases of a client in shared requests, and declares them lost when their time is up. Its loop
@@ -23,6 +25,8 @@ type keeper struct {
 	failures int
 	// failure says why the last of them has failed.
 	failure string
+	// testLosses is testhook.Losses as of the last turn.
+	testLosses int64
 }
 
 // A round is one attempt to renew the leases that are due.
@@ -61,7 +65,7 @@ func (l *Lease) extend(sent instant) {
 }
 
 func newKeeper(c *Client) *keeper {
-	return &keeper{client: c, wake: make(chan struct{}, 1), leases: map[*Lease]struct{}{}}
+	return &keeper{client: c, wake: make(chan struct{}, 1), leases: map[*Lease]struct{}{}, testLosses: testhook.Losses.Load()}
 }
 
 func (k *keeper) keep(l *Lease, sent instant, revision int64) {
@@ -181,6 +185,13 @@ func (k *keeper) turn() (time.Duration, bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	now := k.client.now()
+	if losses := testhook.Losses.Load(); losses != k.testLosses {
+		k.testLosses = losses
+		k.latest = nil
+		for l := range k.leases {
+			l.due = now
+		}
+	}
 	nextRound, nextCutoff := never, never
 	for l := range k.leases {
 		if k.loseIfDue(l, now); l.loss != "" {

@@ -66,8 +66,11 @@ const (
 	// A job on a calendar is rare and often long, so a short outage must neither stop nor skip it.
 	cronTTLDefault = 150 * time.Second
 	cronOutageWait = 10 * time.Minute
+	// A job that sleeps reads the clocks this often.
+	scheduleTick = 250 * time.Millisecond
 	// The cluster lets an occurrence start this long after its time.
 	lateDefault = time.Hour
+	lateMax     = 366 * 24 * time.Hour
 	// The pause between the runs of a failing job doubles from retryPauseMin to retryPauseMax.
 	retryPauseMin = time.Second
 	retryPauseMax = time.Minute
@@ -92,4 +95,21 @@ const (
 	portCheckInterval      = 100 * time.Millisecond
 	// Most servers listen within this time, so a longer wait suggests a wrong port.
 	portWarningDelay = 30 * time.Second
+
+	cacheBytesDefault = 256 << 20
+	// A balancer avoids an instance for this long after a failure.
+	instanceRest = 10 * time.Second
+	// A request that breaks its server must not reach every instance.
+	sendsMax = 3
+)
+
+// Health checks, with the figures of the members' own probes.
+const (
+	checkIntervalDefault = 10 * time.Second
+	checkTimeoutDefault  = 2 * time.Second
+	checkFallDefault     = 3
+	checkRiseDefault     = 2
+	checkRoundsMax       = 16
+	checkFlapping        = 5 * time.Minute
+	checkReasonBytesMax  = 256
 )

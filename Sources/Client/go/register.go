@@ -17,6 +17,8 @@ type RegisterOptions struct {
 	Drain time.Duration
 	// SkipPortCheck registers the instance without waiting for its address to accept TCP connections.
 	SkipPortCheck bool
+	// Checks keep the instance off the list until each has passed, and whenever one fails. There may be eight.
+	Checks []Check
 }
 
 // Register keeps an instance registered until the context ends. It then takes the instance off the list, waits for
@@ -65,6 +67,9 @@ type registrar struct {
 	instance            Instance
 	options             RegisterOptions
 	serviceRoute, route string
+	checks              *checkSet
+	// logged has the status of each local check in its latest message.
+	logged fields
 	// lease is the latest one under which the instance may be registered.
 	lease *Lease
 	// former is revoked only once the instance has moved to the new lease, so that the list has no gap.
@@ -84,9 +89,12 @@ func (c *Client) newRegistrar(service string, instance Instance, options Registe
 	if options.Drain == 0 {
 		options.Drain = drainDefault
 	}
-	r := &registrar{client: c, service: service, instance: instance, options: options}
+	r := &registrar{client: c, service: service, instance: instance, options: options, logged: fields{}}
 	r.recovery = c.newRecovery("an instance may not be registered", "an instance is registered", "service", service, "instance", instance.ID)
 	var err *Error
+	if r.checks, err = c.newCheckSet(options.Checks); err != nil {
+		return nil, err
+	}
 	if r.serviceRoute, err = routeNamed("/v1/services", service); err == nil {
 		r.route, err = routeNamed(r.serviceRoute, instance.ID)
 	}
@@ -121,8 +129,15 @@ func (r *registrar) step(ctx context.Context) *Error {
 	if document.Revision > known {
 		known = document.Revision
 	}
-	for r.lease.check() == nil && r.client.keeper.revision(r.lease) <= known {
+	for reported := (fields{}); r.lease.check() == nil && r.client.keeper.revision(r.lease) <= known; {
+		if err := r.report(ctx, reported); err != nil {
+			// Registering again repairs a removal, and reveals a takeover.
+			err = err.withOutcome(false)
+			err.isTransient = err.isTransient || err.Is(ErrNotFound) || err.Is(ErrConflict)
+			return err
+		}
 		select {
+		case <-r.checks.changed:
 		case <-r.lease.changed:
 		case <-ctx.Done():
 			return nil
@@ -134,8 +149,35 @@ func (r *registrar) step(ctx context.Context) *Error {
 	return nil
 }
 
+// report sends the statuses of local checks that differ from those reported.
+func (r *registrar) report(ctx context.Context, reported fields) *Error {
+	for _, check := range r.checks.checks {
+		result := r.checks.result(check.Name)
+		if result.status == reported[check.Name] {
+			continue
+		}
+		if _, err := r.client.call(ctx, request{
+			method: http.MethodPut, route: r.route + "/checks/" + check.Name, query: fields{"lease": r.lease.id},
+			body: encode(object{"status": result.status, "reason": result.reason}), lease: r.lease,
+		}, nil); err != nil {
+			return err
+		}
+		reported[check.Name] = result.status
+		level := Logger.Warn
+		if result.status == passing {
+			level = Logger.Info
+		}
+		if r.logged[check.Name] != result.status {
+			r.note(level, "a check is "+result.status, "check", check.Name, "reason", result.reason)
+		}
+		r.logged[check.Name] = result.status
+	}
+	return nil
+}
+
 func (r *registrar) replaceLease(ctx context.Context) *Error {
 	r.waitForPort(ctx)
+	r.checks.start(ctx)
 	lease, err := r.client.grant(ctx, r.options.TTL, r.client.now())
 	if err != nil {
 		return err
@@ -197,6 +239,9 @@ func (r *registrar) body() []byte {
 	}
 	if len(i.Metadata) > 0 {
 		document["metadata"] = i.Metadata
+	}
+	if checks := r.checks.documents(); len(checks) > 0 {
+		document["checks"] = checks
 	}
 	return encode(document)
 }

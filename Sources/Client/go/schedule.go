@@ -47,13 +47,6 @@ func (s Schedule) check() *Error {
 // earlyMargin is at least the time before a period in which a start counts for that period. It is zero for Cron.
 func (s Schedule) earlyMargin() time.Duration { return shorter(s.shortest/10, time.Minute) }
 
-func (s Schedule) lateLimit() time.Duration {
-	if s.late == 0 {
-		return lateDefault
-	}
-	return s.late
-}
-
 func (s Schedule) document() object {
 	if !s.isCron {
 		return object{"period": s.period, "offset": milliseconds(s.offset)}
@@ -87,14 +80,7 @@ type RunOptions struct {
 	For string
 }
 
-func (o RunOptions) isStopped() bool {
-	select {
-	case <-o.Stop:
-		return true
-	default:
-		return false
-	}
-}
+func (o RunOptions) isStopped() bool { return isClosed(o.Stop) }
 
 // A Run is one start of a scheduled job.
 type Run struct {

@@ -203,7 +203,7 @@ func (s *starter) work(ctx context.Context, run *Run) error {
 		succeeded := false
 		defer func() { s.record(run, succeeded) }()
 		if early := time.Duration(s.answer.PeriodStart-s.answer.Time) * time.Millisecond; early > 0 {
-			s.client.sleepUntilDue(ctx, shorter(early, time.Minute))
+			s.client.sleepUntilDue(ctx, shorter(early, time.Minute), func() bool { return false })
 		}
 		if err := s.client.interruption(ctx); err != nil {
 			return err

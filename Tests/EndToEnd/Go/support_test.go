@@ -50,6 +50,15 @@ func awaitRenewal(lock *concord.Lock) {
 	}
 }
 
+func until(t *testing.T, what string, condition func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(patience / 2); !condition(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("timed out waiting until %s", what)
+		}
+	}
+}
+
 func leaseOf(t *testing.T, service string) string {
 	return regexp.MustCompile(`"lease":"(\w+)"`).FindStringSubmatch(operator(t, "service", "list", service, "--json"))[1]
 }

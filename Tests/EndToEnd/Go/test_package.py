@@ -26,12 +26,15 @@ PACKAGE = ROOT / "Sources/Client/go"
 GUIDE = ROOT / "docs/guides/go.md"
 # These stand for the reader's own code in the guide's examples.
 APPLICATION = """package main
-import ("context"; "errors"; "log"; "net/http"; "time")
+import ("context"; "database/sql"; "errors"; "log"; "net/http"; "testing"; "time")
 %s
-var (ctx context.Context; client *concord.Client; server *http.Server; err error)
+var (ctx context.Context; client *concord.Client; server *http.Server; t *testing.T; err error)
+var (stopping chan struct{}; database *sql.DB)
+func serve(context.Context, *concord.Client) {}
 func charge(context.Context, int64) error { return nil }
 func report(context.Context, time.Time) error { return nil }
 """
+HELPER = 'import "concord.invalid/concord.git/Sources/Client/go/concordtest"'
 
 
 def go(directory, *words, **variables):
@@ -40,7 +43,7 @@ def go(directory, *words, **variables):
 
 def scripted():
     for system in ["linux", "darwin"]:
-        go(PACKAGE, "vet", ".", GOOS=system)
+        go(PACKAGE, "vet", "./...", GOOS=system)
     go(PACKAGE, "test", "-race", "-count=1", "-parallel=16", ".")
 
 
@@ -59,20 +62,23 @@ def on_last_release():
 
 
 def installed():
-    """Follows the guide outside the checkout and without a network, compiles its examples, and runs the service."""
+    """Follows the guide outside the checkout and without a network, compiles its examples, and runs the service and
+    its tests."""
     shutil.copytree(PACKAGE, "repository/Sources/Client/go")
     identity = ["-c", "user.name=test", "-c", "user.email=test@concord.invalid"]
     for words in [["init"], ["add", "."], [*identity, "commit", "-m", "Copy the package"]]:
         run("git", "-C", "repository", *words)
     Path("service").mkdir()
-    shutil.copy(ROOT / "docs/examples/go/service/main.go", "service")
+    for name in ["main.go", "main_test.go"]:
+        shutil.copy(ROOT / "docs/examples/go/service" / name, "service")
     imported, *blocks = re.findall(r"(?ms)^```go\n(.*?)^```", GUIDE.read_text())
     examples = "".join(f"func _() error {{\n{block}return err\n}}\n" for block in blocks)
-    Path("service/guide.go").write_text(APPLICATION % imported + examples)
+    Path("service/guide.go").write_text(APPLICATION % (imported + HELPER) + examples)
     commands = run("bash", ROOT / ".ci/block", GUIDE, "install").replace("/srv/concord", f"{Path.cwd()}/repository")
-    variables = [f"HOME={Path.cwd()}", f"GOCACHE={run('go', 'env', 'GOCACHE').strip()}", "GOFLAGS=-modcacherw"]
+    variables = [f"HOME={Path.cwd()}", f"GOCACHE={run('go', 'env', 'GOCACHE').strip()}", "GOFLAGS=-modcacherw",
+                 f"CONCORD_BIN={PROGRAMS}"]
     run("env", "-i", f"PATH={os.environ['PATH']}", *variables, "bash", "-ec",
-        f"cd service; go mod init example.invalid/service; {commands}\ngo build")
+        f"cd service; go mod init example.invalid/service; {commands}\ngo build; go test -count=1 >&2")
 
     member = start_cluster()[0]
     member.concord("role", "set", "shop", "--allow", "kv:admin:/shop/,locks:write:/shop/,services:write:/shop/",
@@ -92,7 +98,7 @@ def installed():
 
 
 def start_cluster(programs=PROGRAMS):
-    flags = [*secret_flags(), "--election-timeout", "2s"]
+    flags = [*secret_flags(), "--election-timeout", "2s", "--probe-allow", "127.0.0.1/32"]
     # The leader comes last, so freezing the first member needs no election.
     members = sorted(form_secure([Member(name, flags=flags, programs=programs) for name in "abc"]), key=Member.leads)
     ENVIRONMENT.update(client_settings(members))

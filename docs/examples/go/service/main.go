@@ -28,12 +28,12 @@ func main() {
 	go func() {
 		ended <- client.Lead(ctx, "/shop/leader", concord.LockOptions{}, func(ctx context.Context, lock *concord.Lock) error {
 			// Only the leader may write /shop/sign. It keeps that equal to /shop/price.
-			if err := client.Guard(ctx, "/shop/sign", lock.Path); err != nil {
+			if err := lock.Guard(ctx, "/shop/sign"); err != nil {
 				return err
 			}
 			return client.Follow(ctx, "/shop/price", func(price *concord.Node) (err error) {
 				if price != nil {
-					_, err = client.Put(ctx, "/shop/sign", price.Value)
+					_, err = lock.Put(ctx, "/shop/sign", price.Value)
 				}
 				return err
 			})

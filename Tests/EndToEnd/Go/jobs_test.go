@@ -1,0 +1,60 @@
+package tests
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"testing"
+	"time"
+
+	concord "concord.invalid/concord.git/Sources/Client/go"
+)
+
+func TestAJobThatPanicsIsRetriedUntilItSucceeds(t *testing.T) {
+	c, ctx := begin(t)
+	due := time.Now().UTC().Add(-10 * time.Minute)
+	schedule := concord.Cron(fmt.Sprintf("%d %d * * *", due.Minute(), due.Hour()), "")
+	var starts []time.Time
+	job := func(context.Context, *concord.Run) error {
+		if starts = append(starts, time.Now()); len(starts) < 3 {
+			panic("the database is down")
+		}
+		return nil
+	}
+	expectEqual(t, must(c.RunOnce(ctx, "/retried", schedule, concord.RunOptions{Retry: true}, job)), true)
+	expectEqual(t, len(starts) == 3 && starts[2].Sub(starts[1]) >= time.Second, true)
+	expectEqual(t, must(c.RunOnce(ctx, "/retried", schedule, concord.RunOptions{Retry: true}, job)), false)
+}
+
+// This test is not parallel, because it counts the cluster's revisions. Earlier tests have left no leases.
+func TestAskingForAJobThatIsNotDueTakesNoRevision(t *testing.T) {
+	c, ctx := connect(t, concord.Config{})
+	schedule := concord.Cron(fmt.Sprintf("0 %d * * *", (time.Now().UTC().Hour()+12)%24), "")
+	ask := func() {
+		expectEqual(t, must(c.RunOnce(ctx, "/waiting", schedule, concord.RunOptions{}, func(context.Context, *concord.Run) error { return nil })), false)
+	}
+	ask()
+	before := must(c.Put(ctx, "/waiting", nil)).Revision
+	ask()
+	ask()
+	expectEqual(t, must(c.Put(ctx, "/waiting", nil)).Revision, before+1)
+}
+
+// This test runs itself under the command.
+func TestAProgramUnderTheCommandIsFenced(t *testing.T) {
+	c, ctx := begin(t)
+	const lock = "/inherited a"
+	if os.Getenv("CONCORD_LOCK") != "" {
+		must(c.Put(ctx, "/inherited", nil))
+		operator(t, "locks", "release", lock)
+		expectError(t, errorOf(c.Put(ctx, "/unguarded", nil)), concord.ErrFenced)
+		fmt.Println("fenced off")
+		return
+	}
+	expectError(t, c.Guard(ctx, "/inherited", lock), nil)
+	// The command fails, because it has lost its lock.
+	output, _ := exec.Command("concord", "lock", lock, "--ttl", "5m", "--", "concord", "lock", "/inner-command", "--",
+		os.Args[0], "-test.run", "^"+t.Name()+"$").Output()
+	expectEqual(t, string(output), "fenced off\nPASS\n")
+}

@@ -27,27 +27,58 @@ type Written struct {
 	Revision int64
 }
 
-type valueDocument struct {
-	Text  *string `json:"value"`
-	Bytes []byte  `json:"value_base64"`
-}
+type nodeDocument Node
 
-func (d valueDocument) value() []byte {
-	if d.Text != nil {
-		return []byte(*d.Text)
+func (n *nodeDocument) decode(d *decoder) { d.object(func(name []byte) { n.decodeMember(d, name) }) }
+
+func (n *nodeDocument) UnmarshalJSON(text []byte) error { return decode(text, n) }
+
+func (n *nodeDocument) decodeMember(d *decoder, name []byte) {
+	var value []byte
+	switch string(name) {
+	case "path":
+		n.Path = d.text()
+	case "value":
+		value = d.bytes()
+	case "value_base64":
+		value = d.base64()
+	case "revision":
+		n.Revision = d.integer()
+	case "create_revision":
+		n.CreateRevision = d.integer()
+	case "version":
+		n.Version = d.integer()
+	case "lease":
+		n.Lease = d.text()
+	default:
+		d.skip()
 	}
-	return d.Bytes
+	if value != nil {
+		n.Value = value
+	}
 }
 
-type nodeDocument struct {
-	valueDocument
-	Path, Lease       string
-	Revision, Version int64
-	CreateRevision    int64 `json:"create_revision"`
+type pageDocument struct {
+	nodes []Node
+	next  string
 }
 
-func (d nodeDocument) node() Node {
-	return Node{d.Path, d.value(), d.Revision, d.CreateRevision, d.Version, d.Lease}
+func (p *pageDocument) decode(d *decoder) {
+	// An earlier attempt may have failed halfway.
+	*p = pageDocument{}
+	d.object(func(name []byte) {
+		switch string(name) {
+		case "nodes":
+			d.array(func() {
+				p.nodes = append(p.nodes, Node{})
+				(*nodeDocument)(&p.nodes[len(p.nodes)-1]).decode(d)
+			})
+		case "next":
+			p.next = d.text()
+		default:
+			d.skip()
+		}
+	})
 }
 
 // Get reads a node. It returns ErrNotFound if there is none.
@@ -60,7 +91,7 @@ func (c *Client) Get(ctx context.Context, path string) (Node, error) {
 	if _, err := c.call(ctx, request{method: http.MethodGet, route: "/v1/kv" + escaped}, &document); err != nil {
 		return Node{}, err
 	}
-	return document.node(), nil
+	return Node(document), nil
 }
 
 // Children returns the children of a node with their values, sorted by name and as of one revision.
@@ -78,23 +109,28 @@ func (c *Client) list(ctx context.Context, path string, query fields) ([]Node, e
 	if err != nil {
 		return nil, err
 	}
-	var nodes []Node
+	var pages [][]Node
+	count := 0
 	for {
-		var page struct {
-			Nodes []nodeDocument
-			Next  string
-		}
+		var page pageDocument
 		if _, err := c.call(ctx, request{method: http.MethodGet, route: "/v1/kv" + escaped, query: query}, &page); err != nil {
 			return nil, err
 		}
-		for _, document := range page.Nodes {
-			nodes = append(nodes, document.node())
+		pages = append(pages, page.nodes)
+		count += len(page.nodes)
+		if page.next == "" {
+			break
 		}
-		if page.Next == "" {
-			return nodes, nil
-		}
-		query = query.with("next", page.Next)
+		query = query.with("next", page.next)
 	}
+	if len(pages) == 1 {
+		return pages[0], nil
+	}
+	nodes := make([]Node, 0, count)
+	for _, page := range pages {
+		nodes = append(nodes, page...)
+	}
+	return nodes, nil
 }
 
 // Put creates a node or replaces its value. It takes IfRevision, Parents, Ephemeral and ExpireAfter.

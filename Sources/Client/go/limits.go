@@ -89,6 +89,8 @@ const (
 	// A member sends a line at least this often, so three intervals of silence mean that it is gone.
 	streamProgress = 2 * time.Second
 	streamSilence  = 3 * streamProgress
+	// A stream that catches up takes this much with each system call.
+	streamBufferBytes = 32 << 10
 
 	registrationTTLDefault = 15 * time.Second
 	drainDefault           = 7 * time.Second

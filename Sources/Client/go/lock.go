@@ -206,7 +206,8 @@ type Holder struct {
 
 type lockDocument struct {
 	Holder *struct {
-		valueDocument
+		Text  *string `json:"value"`
+		Bytes []byte  `json:"value_base64"`
 		Lease string
 		Token int64
 	}
@@ -216,7 +217,11 @@ func (d lockDocument) holder() *Holder {
 	if d.Holder == nil {
 		return nil
 	}
-	return &Holder{d.Holder.Lease, d.Holder.Token, d.Holder.value()}
+	holder := &Holder{d.Holder.Lease, d.Holder.Token, d.Holder.Bytes}
+	if d.Holder.Text != nil {
+		holder.Value = []byte(*d.Holder.Text)
+	}
+	return holder
 }
 
 func (d lockDocument) isHeld(l *Lease, fence Fence) bool {

@@ -63,7 +63,7 @@ func (c *Client) exchange(ctx context.Context, m *member, r request, patience ti
 	if result == nil {
 		result = &struct{}{}
 	}
-	if err := json.Unmarshal(body, result); err != nil {
+	if err := decode(body, result); err != nil {
 		return origin{}, invalidReply(m, err.Error())
 	}
 	revision, _ := strconv.ParseInt(response.Header.Get("Concord-Revision"), 10, 64)
@@ -148,14 +148,17 @@ func (c *Client) send(ctx context.Context, m *member, r request, token string) (
 
 func readBody(ctx context.Context, m *member, response *http.Response) ([]byte, *Error) {
 	defer response.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(response.Body, replyBytesMax+1))
-	if err != nil {
+	var body bytes.Buffer
+	if length := response.ContentLength; length > 0 && length <= replyBytesMax {
+		body.Grow(int(length) + bytes.MinRead)
+	}
+	if _, err := body.ReadFrom(io.LimitReader(response.Body, replyBytesMax+1)); err != nil {
 		return nil, broken(ctx, m, err, true)
 	}
-	if len(body) > replyBytesMax {
+	if body.Len() > replyBytesMax {
 		return nil, invalidReply(m, "it is too large")
 	}
-	return body, nil
+	return body.Bytes(), nil
 }
 
 // broken describes an attempt without a complete reply. It hides the error of the attempt's own context, which the

@@ -12,12 +12,11 @@ import (
 
 // A line is one document of a stream.
 type line struct {
-	Type, Reason string
-	Revision     int64
-	Node         nodeDocument
-	Events       []eventDocument
-	Part         int
-	Last         bool
+	Type, Reason   string
+	Revision, Part int64
+	Node           nodeDocument
+	Events         []Change
+	Last           bool
 
 	text    []byte
 	cluster string
@@ -25,8 +24,28 @@ type line struct {
 
 func parseLine(text []byte, cluster string) (line, bool) {
 	l := line{text: text, cluster: cluster}
-	err := json.Unmarshal(text, &l)
-	return l, err == nil
+	d := decoder{rest: text}
+	d.object(func(name []byte) {
+		switch string(name) {
+		case "type":
+			l.Type = d.text()
+		case "reason":
+			l.Reason = d.text()
+		case "revision":
+			l.Revision = d.integer()
+		case "part":
+			l.Part = d.integer()
+		case "last":
+			l.Last = d.boolean()
+		case "node":
+			l.Node.decode(&d)
+		case "events":
+			d.array(func() { l.Events = append(l.Events, decodeChange(&d)) })
+		default:
+			d.skip()
+		}
+	})
+	return l, d.finish() == nil
 }
 
 // A streamReader decides where a stream starts, and what its lines mean.
@@ -113,9 +132,10 @@ func (c *Client) readStream(ctx context.Context, p *pace, v *view) (*Error, erro
 	defer response.Body.Close()
 	v.worked()
 	lines := bufio.NewScanner(timedReader{response.Body, silence})
-	lines.Buffer(nil, replyBytesMax)
+	lines.Buffer(make([]byte, streamBufferBytes), replyBytesMax)
+	cluster := response.Header.Get("Concord-Cluster")
 	for lines.Scan() {
-		l, ok := parseLine(lines.Bytes(), response.Header.Get("Concord-Cluster"))
+		l, ok := parseLine(lines.Bytes(), cluster)
 		if !ok {
 			// The connection has broken in the middle of a line.
 			break

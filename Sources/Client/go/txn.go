@@ -66,10 +66,7 @@ func (c *Client) Transact(ctx context.Context, txn Txn) (TxnResult, error) {
 		result.Results[i].Path = step.Path
 		// Only an increment has a value here.
 		result.Results[i].Sum, _ = strconv.ParseInt(step.Value, 10, 64)
-		if step.Node != nil {
-			node := step.Node.node()
-			result.Results[i].Node = &node
-		}
+		result.Results[i].Node = (*Node)(step.Node)
 	}
 	return result, nil
 }

@@ -43,9 +43,19 @@ type Change struct {
 	Cause string
 }
 
-type eventDocument struct {
-	nodeDocument
-	Type, Cause string
+func decodeChange(d *decoder) (change Change) {
+	d.object(func(name []byte) {
+		switch string(name) {
+		case "type":
+			kind, _ := d.quoted()
+			change.Deleted = string(kind) == "delete"
+		case "cause":
+			change.Cause = d.text()
+		default:
+			(*nodeDocument)(&change.Node).decodeMember(d, name)
+		}
+	})
+	return change
 }
 
 // Watch calls handle with a snapshot, and then with every change, once and in order. The node need not exist. If the
@@ -120,15 +130,19 @@ func (w *watcher) read(l line) error {
 	w.cluster = l.cluster
 	switch l.Type {
 	case "initial":
-		w.partial.Nodes = append(w.partial.Nodes, l.Node.node())
+		w.partial.Nodes = append(w.partial.Nodes, Node(l.Node))
 	case "synced":
 		w.isSynced = true
 		w.partial.IsSnapshot = true
 		return w.deliver(l.Revision)
 	case "events":
-		for _, event := range l.Events {
-			event.Revision = l.Revision
-			w.partial.Changes = append(w.partial.Changes, Change{event.node(), event.Type == "delete", event.Cause})
+		for i := range l.Events {
+			l.Events[i].Revision = l.Revision
+		}
+		if w.partial.Changes == nil {
+			w.partial.Changes = l.Events
+		} else {
+			w.partial.Changes = append(w.partial.Changes, l.Events...)
 		}
 		if l.Part == 0 || l.Last {
 			return w.deliver(l.Revision)

@@ -25,7 +25,8 @@ func Cron(expression, zone string) Schedule {
 	return Schedule{isCron: true, cron: expression, zone: zone}
 }
 
-// Late returns a Cron schedule whose runs may start up to this long after their time. The default is an hour.
+// Late returns a Cron schedule whose runs may start, and are retried, up to this long after their time. The default is
+// an hour.
 func (s Schedule) Late(late time.Duration) Schedule {
 	s.late = late
 	return s

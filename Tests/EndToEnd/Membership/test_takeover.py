@@ -300,14 +300,16 @@ def a_restore_keeps_the_expiries_rights_and_leases_in_the_old_data() -> None:
     old[0].concord("snapshot", "save", "later")
     old[0].concord("role", "delete", "anonymous")
     old[0].concord("role", "set", "wide", "--allow", "kv:read:/other/,locks:write:/")
-    old[0].concord("lease", "grant", "--ttl", "20s")
+    old[0].call("POST", "/v1/leases", {"ttl": "20s"})
     old[0].concord("token", "update", "ending", "--ttl", "5s")
     old[0].concord("token", "rotate", "overlapping", "--overlap", "5s", "--out", "new.token")
     time.sleep(1.5)
     kill(old)
     new = Member("d", flags=secret("first")).with_certificate()
+    began = time.monotonic()
     report = run(*restore_words(new, "--take-over", "--old-data", "a", source="later"))
-    check("waiting 20s" in report and "role:anonymous role:wide" in report, report)
+    check(time.monotonic() - began >= 20, "the lease in the old data may still last")
+    check("role:anonymous role:wide" in report, report)
     new.token = old[0].token
     new.start().token = None
     tokens = [Path(f"{name}.token").read_text().strip() for name in names]

@@ -313,6 +313,14 @@ def undo_leaves_a_hidden_value_and_restores_the_rest() -> None:
     equal([member.value(other), member.value(one.key)], [b"good", b"newer"], "the values")
 
 
+def undo_moves_a_counter_only_with_the_permission_to_create() -> None:
+    one, admin = closed_under_open_parent(Cluster())
+    admin.zookeeper("setACL", one.key, [(3, "world", "anyone")], -1)
+    step = {"op": "put", "key": one.key, "value": "mine", "if_revision": admin.member.get(f"/v1/kv{one.key}")["revision"]}
+    answers = [one.http("POST", "/v1/undo", {"steps": [step | more]}) for more in ({"next_sequence": 9}, {})]
+    equal(["forbidden" in answer for answer in answers], [True, False], f"what is refused in {answers}")
+
+
 def commands_say_that_a_value_is_hidden() -> None:
     one, _ = closed_under_open_parent(Cluster())
     for words in ("history", one.key), ("txn", json.dumps({"then": [{"op": "get", "path": one.key}]})):
@@ -323,5 +331,6 @@ def commands_say_that_a_value_is_hidden() -> None:
 CASES = [every_front_end_is_a_door, nothing_protected_is_read, nothing_protected_is_written,
          an_acl_admits_its_token_and_hides_only_values, a_transaction_cannot_forge_a_closed_node,
          a_new_node_does_not_uncover_the_old_one, a_replay_does_not_show_a_closed_counter,
+         undo_moves_a_counter_only_with_the_permission_to_create,
          ending_a_lease_deletes_no_protected_node, undo_leaves_a_hidden_value_and_restores_the_rest,
          commands_say_that_a_value_is_hidden]

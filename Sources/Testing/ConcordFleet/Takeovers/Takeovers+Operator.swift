@@ -140,10 +140,7 @@ extension Takeovers {
         let restored = network.members(of: current)[0]
         if chance(60) {
             let site = chance(25) ? 0 : restored.site
-            if site != restored.site {
-                network.isolated = []
-                judge.reach(.wayBack)
-            }
+            if site != restored.site { judge.reach(.wayBack) }
             for name in Self.names[3 * site..<3 * site + 3].filter({ $0 != restored.name }).prefix(2) { try add(name) }
             if chance(50) {
                 note("\(restored) is removed")
@@ -167,6 +164,8 @@ extension Takeovers {
 
     func add(_ name: String, asObserver: Bool = false) throws {
         note("\(name) joins cluster \(current.number)")
+        let sites = network.members(of: current).map(\.site) + [FleetCluster.position(ofName: name) / 3]
+        if Set(sites).count > 1 { network.isolated = [] }
         let joiner = cluster.makeMember(name, like: network.members[0].member)
         network.install(SiteMember(joiner, of: current, now: cluster.now))
         try change(

@@ -150,7 +150,7 @@ class Stopping(Case):
         link.cut()
         self.assert_starts_alone(successor)
 
-    @each(KINDS)
+    @each(EXCLUSIVE)
     def test_a_command_that_fails_frees_nothing_while_its_children_work(self, kind):
         job = Job('step')
         holder, successor = self.begin(kind, job, ['sh', '-ec', f'{job.line} & false; wait'])
@@ -171,7 +171,9 @@ class Stopping(Case):
         daemons = [Job('grouped'), Job('detached')]
         command = Job('command')
         script = f'{daemons[0].line} & (setsid {daemons[1].line} &); exec {command.line}'
-        holder = self.hold(kind, command, '--leave-daemons', command=['sh', '-c', script], ttl=LONG_TTL)
+        # A registration keeps nobody out, so it always ends with its command.
+        flags = ['--leave-daemons'] if kind in EXCLUSIVE else []
+        holder = self.hold(kind, command, *flags, command=['sh', '-c', script], ttl=LONG_TTL)
         for daemon in daemons:
             daemon.started()
         command.finish()

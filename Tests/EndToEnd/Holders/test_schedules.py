@@ -41,6 +41,25 @@ class Limits(Case):
         self.assertEqual(len(self.claims('lock')), 1)
 
 
+class Names(Case):
+    def test_two_jobs_with_names_share_a_lock_and_each_gets_its_run(self):
+        first, second = Job('frequent'), Job('nightly')
+        holder = self.hold('lock', first, '--once-per', '1h', '--offset', self.begun(3600), '--name', 'frequent')
+        line = ['--once-per', '1d', '--offset', self.begun(86400), '--name', 'nightly']
+        waiter = self.queue('lock', second, *line)
+        first.finish()
+        self.assertEqual(holder.wait(), 0)
+        self.assert_starts_alone(second)
+        second.finish()
+        self.assertEqual(waiter.wait(), 0)
+        self.assertEqual(self.contend('lock', ['true'], *line).wait(), 124)
+
+    @staticmethod
+    def begun(period):
+        """An offset by which the period has begun a minute ago."""
+        return f'{(int(time.time()) - 60) % period}s'
+
+
 class Elections(Case):
     def setUp(self):
         self.members = start_all(three_members())

@@ -3,7 +3,7 @@ import ConcordModel
 
 /// What a caller asks of the schedule of a lock.
 package struct JobRequest: Sendable {
-    let path: String
+    package let path: String
     let timetable: Timetable
     package var retries = false
     package var ttl = Duration.seconds(10)

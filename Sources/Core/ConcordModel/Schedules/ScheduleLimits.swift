@@ -5,6 +5,8 @@ package enum ScheduleLimits {
     package static let calendarsFeatureLevel: UInt16 = 6
     /// The feature level from which a run that was due before a takeover counts as lost.
     package static let takeoversFeatureLevel: UInt16 = 7
+    /// From this level on, the missed occurrences outlast a change of the calendar.
+    package static let keptMissesFeatureLevel: UInt16 = 7
     /// Each schedule has its series in `/metrics`, and one reply lists them all.
     package static let schedulesMax: UInt64 = 1000
     /// The path is a label of those series.

@@ -108,6 +108,12 @@ extension StateMachine {
             throw RefusalError(.invalidRequest)
         }
         var record = old ?? ScheduleRecord(lock: request.lock, timetable: request.timetable, began: -1)
+        if featureLevel >= ScheduleLimits.keptMissesFeatureLevel, !record.timetable.hasTimes(of: request.timetable),
+            let backlog = request.excerpt.backlog, backlog.since == record.watchedSince
+        {
+            let limit = UInt64(ScheduleLimits.timeMax)
+            record.missedBefore = min(record.missedBefore + min(backlog.count, limit), limit)
+        }
         let isConflict = record.change(to: request.timetable, at: now, keepsLedger: true)
         if old?.timetable.calendar == nil { record.alignInheritedRun(with: request.excerpt.occurrences) }
         var (answer, due) = record.decide(request, of: calendar, before: coming)

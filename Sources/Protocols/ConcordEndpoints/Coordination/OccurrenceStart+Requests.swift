@@ -80,11 +80,27 @@ extension HTTPFrontEnd {
     @inline(never) func completingRunStart(_ body: ReplicaRequest.Body) -> ReplicaRequest.Body {
         guard case .write(.lock(.schedule(.startOccurrence(var start))), let retry, let tokens) = body,
             let calendar = start.timetable.calendar, let first = start.excerpt.occurrences.first,
-            let record = gateway.currentReplica()?.state.schedule(of: start.lock),
-            record.timetable.hasTimes(of: start.timetable),
+            let state = gateway.currentReplica()?.state, let record = state.schedule(of: start.lock),
             let schedule = try? gateway.environment.zones.schedule(of: calendar)
         else { return body }
-        start.excerpt.backlog = schedule.backlog(of: record, through: first.time)
+        if record.timetable.hasTimes(of: start.timetable) {
+            start.excerpt.backlog = schedule.backlog(of: record, through: first.time)
+        } else if state.featureLevel >= ScheduleLimits.keptMissesFeatureLevel {
+            start.excerpt.backlog = backlog(of: record, changingTo: start)
+        }
         return .write(.lock(.schedule(.startOccurrence(start))), retry, tokens: tokens)
+    }
+
+    /// Nothing tells when a line was changed, so a gap counts only as far as both calendars have missed it. If a daily job
+    /// has missed three days and becomes hourly, that is 3.
+    private func backlog(of record: ScheduleRecord, changingTo start: OccurrenceStart) -> CalendarExcerpt.Backlog {
+        var changed = record
+        changed.timetable = start.timetable
+        // The leader's clock may be this far behind.
+        let time = UInt64(clamping: start.excerpt.time - ScheduleLimits.calendarToleranceMilliseconds)
+        let counts = [record, changed].map {
+            ScheduleOutlook($0, wallMilliseconds: time, zones: gateway.environment.zones).closedCount
+        }
+        return CalendarExcerpt.Backlog(since: record.watchedSince, count: UInt64(counts.min() ?? 0))
     }
 }

@@ -31,7 +31,7 @@ extension Diagnosis {
             return (
                 "\(path) is asked for with two schedules, \(ScheduleText.text(job.record.timetable)) and "
                     + "\(ScheduleText.text(rival.timetable)), so one of them may never run.",
-                "Only a person can tell which is meant. Give each job a lock of its own, and all its machines the same "
+                "Only a person can tell which is meant. Give each job its own --name, and all its machines the same "
                     + "line. This ends within a day."
             )
         }

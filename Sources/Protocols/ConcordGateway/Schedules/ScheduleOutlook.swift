@@ -11,6 +11,8 @@ package struct ScheduleOutlook {
     /// `nil` for periods.
     package private(set) var state: ScheduleDocument.State?
     package private(set) var missedCount: UInt64
+    /// Of those, the occurrences since the latest run's.
+    package private(set) var closedCount = 0
     /// The first period after the latest success, or the time from such an occurrence to the following one.
     private(set) var owed: Range<Int64>?
     /// The first occurrence without a run, once it is late.
@@ -67,7 +69,7 @@ package struct ScheduleOutlook {
         owed = calendar.next(after: first.time).map { first.time..<$0.time }
         guard open.time <= now, let latest = calendar.latest(atOrBefore: now) else { return }
         let openCount = calendar.count(after: open.time - 1, through: now)
-        let closedCount = max(0, openCount - (now <= latest.time + job.startLimit ? 1 : 0))
+        closedCount = max(0, openCount - (now <= latest.time + job.startLimit ? 1 : 0))
         missedCount += UInt64(closedCount) + (record.hasFailed ? 1 : 0)
         if now > open.time + job.grace { overdue = open }
         state = closedCount > 0 ? .missed : overdue == nil ? .due : .late

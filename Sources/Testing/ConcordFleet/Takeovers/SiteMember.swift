@@ -15,7 +15,8 @@ final class Generation {
     let begunAt: UInt64
     var secret: String
     var revisions: ClosedRange<UInt64>
-    var lastServedAt: UInt64 = 0
+    /// When its members have answered with a success.
+    var servedAt: [UInt64] = []
 
     init(
         _ number: Int, _ id: ClusterID, isDrill: Bool = false, knownNames: Set<String> = [], begunAt: UInt64 = 0,

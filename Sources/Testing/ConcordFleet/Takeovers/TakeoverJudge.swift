@@ -87,7 +87,7 @@ final class TakeoverJudge {
 
     func note(_ bytes: [UInt8], from member: SiteMember) {
         guard bytes.starts(with: "HTTP/1.1 2".utf8), let start = member.startedAt else { return }
-        member.generation.lastServedAt = now
+        member.generation.servedAt.append(now)
         if generations.contains(where: { $0.succeeds(member.generation) }) { reach(.ancestorServed) }
         let wasAway = member.absence >= Self.restartMilliseconds
         if toldSince(member, by: { wasAway || isPeer($0, of: member) }) ?? .max < start {
@@ -125,7 +125,9 @@ final class TakeoverJudge {
         for (position, (one, first)) in held.enumerated() {
             for (other, second) in held[..<position] where one.times.overlaps(other.times) {
                 let (older, newer) = first.number < second.number ? (first, second) : (second, first)
-                guard older !== newer, older.isDrill || newer.isDrill || older.lastServedAt > newer.begunAt else {
+                let end = (older === first ? one : other).times.upperBound
+                let wasRenewed = older.servedAt.contains { $0 > newer.begunAt && $0 <= end }
+                guard older !== newer, older.isDrill || newer.isDrill || wasRenewed else {
                     throw Violation("\(other) overlaps \(one)")
                 }
             }

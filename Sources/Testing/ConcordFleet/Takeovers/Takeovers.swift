@@ -126,7 +126,7 @@ package final class Takeovers {
 
     private func disturb() throws {
         let old = network.members.filter { $0.generation !== current }
-        switch cluster.random.below(8) {
+        switch cluster.random.below(9) {
         case 0, 1, 2:
             let site = draw(old.map(\.site) + [0])
             note("the old members at site \(site) start")
@@ -140,6 +140,13 @@ package final class Takeovers {
         case 4:
             note("the old members stop")
             for member in old { network.stop(member) }
+        case 8:
+            note("the links return while the old members restart")
+            let running = old.filter(\.isRunning)
+            for member in running { network.stop(member) }
+            network.isolated = []
+            try pass(100)
+            for member in running { try network.start(member) }
         case 5, 6:
             network.isolated = network.isolated.isEmpty ? [draw([0, 0, 1, 2])] : []
             note("the sites \(network.isolated) are cut off")

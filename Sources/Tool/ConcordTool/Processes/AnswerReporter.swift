@@ -55,7 +55,7 @@ final class AnswerReporter: Sendable {
         if answer.conflict == true {
             say(
                 "warning: \(path) is asked for with two schedules; unless its line is being changed, one of them may "
-                    + "never run; see 'concord schedules show \(ShellWord.quoted(path))'")
+                    + "never run without a --name; see 'concord schedules show \(ShellWord.quoted(path))'")
         }
         if let name = answer.passedOver {
             say(

@@ -134,9 +134,9 @@ extension Tool {
         _ claim: CommandClaim, _ path: NodePath, triesOnce: Bool, _ wait: Duration?, _ process: CommandProcess,
         _ body: (ConcordLease, LockEnvironment) async throws -> CommandProcess.Ending
     ) async throws -> CommandProcess.Ending {
-        func entering(_ lock: ConcordLock) -> LockEnvironment {
-            var locks = locks
-            locks.enter(FencingTokenText(token: UInt64(lock.token.rawValue), lock: path))
+        func entering(_ lock: ConcordLock, within outer: LockEnvironment? = nil) -> LockEnvironment {
+            var locks = outer ?? locks
+            locks.enter(FencingTokenText(token: UInt64(lock.token.rawValue), lock: (try? NodePath(lock.path)) ?? path))
             if case .unscheduled(let zone) = claim { locks.addPresentTime(in: zone) }
             return locks
         }
@@ -144,11 +144,15 @@ extension Tool {
         switch claim {
         case .lock, .unscheduled: break
         case .run(let job):
-            return try await runScheduled(job, path, process) { run in
+            return try await runScheduled(job, process) { run in
                 var locks = entering(run.lock)
                 locks.period = run.period.start.ISO8601Format()
                 locks.occurrence = run.occurrence
-                return try await body(run.lock.lease, locks)
+                guard job.path != path.text else { return try await body(run.lock.lease, locks) }
+                // The shared lock keeps out all runs, so the watchdog follows its lease.
+                return try await client.withLock(path.text, ttl: leaseTTL) {
+                    try await body($0.lease, entering($0, within: locks))
+                }
             }
         case .leadership(let candidate): value = ConcordValue(candidate)
         case .permit(let limit):

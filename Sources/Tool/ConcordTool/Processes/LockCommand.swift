@@ -55,7 +55,8 @@ extension ToolDeclaration {
             """,
         arguments: [lockPath, command],
         flags: [
-            lockWait, ttl, cron, cronZone, late, repeats, oncePer, periodOffset, retry, namedTime, unscheduled, hold,
+            lockWait, ttl, cron, cronZone, late, jobName, repeats, oncePer, periodOffset, retry, namedTime, unscheduled,
+            hold,
             maxTime, leavesDaemons, skipCode,
         ],
         examples: [

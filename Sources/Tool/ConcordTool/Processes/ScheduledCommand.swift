@@ -22,6 +22,11 @@ extension ToolDeclaration {
         "late", .duration(in: .seconds(60)...(.seconds(366 * 86_400))),
         help: "With --cron, how long after its time a run may start, and is not yet reported as late. By default, it "
             + "may start for 1h, and is late after 5m.")
+    static let jobName = OptionalFlag(
+        "name", .text.named("NAME"),
+        help:
+            "With --cron or --once-per, keep the schedule at PATH/NAME, so that jobs with other names can share the lock."
+    )
     static let repeats = Switch("repeat", help: "With --cron, stay and run the command at each time, without cron.")
     static let namedTime = OptionalFlag(
         "for", .text.named("TIME"),
@@ -72,7 +77,8 @@ extension Tool {
     /// What the flags of `concord lock` ask for.
     func lockClaim() throws(ConcordError) -> CommandClaim {
         try checkScheduleFlags()
-        let path = try Tool.lockPath(parsed[ToolDeclaration.lockPath], kind: "lock").text
+        var path = try Tool.lockPath(parsed[ToolDeclaration.lockPath], kind: "lock").text
+        if let name = parsed[ToolDeclaration.jobName] { path = try Tool.lockPath("\(path)/\(name)", kind: "lock").text }
         var job: JobRequest
         if let cron = parsed[ToolDeclaration.cron] {
             let zone = parsed[ToolDeclaration.cronZone] ?? "UTC"
@@ -133,6 +139,11 @@ extension Tool {
                 !hasCron && !hasPeriod && (parsed[ToolDeclaration.retry] || modes.contains(true)),
                 "--retry, --for and --unscheduled need --cron or --once-per"
             ),
+            (!hasCron && !hasPeriod && parsed[ToolDeclaration.jobName] != nil, "--name needs --cron or --once-per"),
+            (
+                parsed[ToolDeclaration.jobName].map { $0.isEmpty || $0.contains("/") } == true,
+                "--name is one word, without /"
+            ),
             (modes.count { $0 } > 1, "give only one of --repeat, --for and --unscheduled"),
             (
                 (hasCron || hasPeriod) && parsed[ToolDeclaration.hold] != nil,
@@ -144,10 +155,10 @@ extension Tool {
 
     /// - Throws: `lockTimeout` if the run is not this machine's.
     func runScheduled(
-        _ job: JobRequest, _ path: NodePath, _ process: CommandProcess,
+        _ job: JobRequest, _ process: CommandProcess,
         _ body: (ConcordRun) async throws -> CommandProcess.Ending
     ) async throws -> CommandProcess.Ending {
-        let reporter = AnswerReporter(console: console, path: path.text, parsed)
+        let reporter = AnswerReporter(console: console, path: job.path, parsed)
         var job = job
         job.onAnswer = { reporter.report($0) }
         job.onOutage = { reporter.report(outage: $0.explained(parsed, attempts: transport.attempts)) }
@@ -167,7 +178,7 @@ extension Tool {
         var runs = RunSequence(client, job)
         while true {
             let run = try await runs.next { reporter.say("\(($0 as? ConcordError)?.translated ?? $0)") }
-            let subject = "the run of \(path.text) for \(run.occurrence ?? "")"
+            let subject = "the run of \(job.path) for \(run.occurrence ?? "")"
             do {
                 let ending = try await client.perform(run) { try await perform($0) }
                 if let code = run.exitCode, code != 0 { reporter.say("\(subject) has failed with code \(code)") }

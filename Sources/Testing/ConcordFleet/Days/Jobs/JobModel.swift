@@ -11,6 +11,8 @@ struct JobCall {
     /// The clock of the member that receives it.
     var memberTime: Int
     var callerTime: Int?
+    /// The position of that member.
+    var position = 0
     var late: Int?
     var retries = false
     var after: Int?
@@ -186,6 +188,7 @@ struct JobModel {
 
     /// - Returns: whether the caller is warned of two lines on one lock.
     private mutating func change(for call: JobCall) -> Bool {
+        keepMissed(through: call)
         late = call.late
         guard let old = exchange(&line, with: call.line), old !== call.line else { return false }
         if old.zone != call.line.zone { reachedRank = nil }
@@ -201,6 +204,19 @@ struct JobModel {
         }
         rivalry = Rivalry(other: old, changedAt: before.changedAt, seenAt: call.now, isReverted: !before.isReverted)
         return before.seenAt.map { $0 / 3_600_000 } != call.now / 3_600_000
+    }
+
+    /// What both calendars have missed until five minutes ago stays missed. No run can make up for it any more.
+    private mutating func keepMissed(through call: JobCall) {
+        guard let old = line, old !== call.line, old.period == nil, call.line.period == nil,
+            let before = old.times[call.position]
+        else { return }
+        let end = (call.callerTime ?? call.memberTime) - Self.tolerance
+        let counts = [(before, late), (call.times, call.late)].map { times, late in
+            let open = openTimes(in: times, through: end)
+            return open.count - (open.last.map { end <= $0 + (late ?? 3_600_000) } == true ? 1 : 0)
+        }
+        missed? += Array(repeating: -1, count: counts.min() ?? 0)
     }
 
     /// The run stands for the first occurrence in its period, unless one came shortly before it.

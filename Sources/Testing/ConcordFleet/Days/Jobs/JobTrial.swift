@@ -120,6 +120,7 @@ package final class JobTrial {
         defer { skew = 0 }
         let memberTime = clock(of: cluster.scripted.members[position]) / 1000 * 1000
         var call = JobCall(line: line, times: times, now: wall, memberTime: memberTime, callerTime: callerTime)
+        call.position = position
         call.retries = dice.chance(50)
         if line.period == nil {
             call.late = dice.chance(70) ? job.late : dice.draw([nil, 60_000, 600_000, 172_800_000])

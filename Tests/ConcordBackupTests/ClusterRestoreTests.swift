@@ -207,7 +207,7 @@ import Testing
         #expect(disk.operations == 0)
     }
 
-    @Test func `a restore keeps the feature level and discards the old members' metadata`() throws {
+    @Test func `a takeover raises the feature level and discards the old members' metadata`() throws {
         var state = sampleState()
         _ = state.apply(Command(operation: .raiseFeatureLevel(2)))
         let info = MemberInfo(
@@ -217,7 +217,7 @@ import Testing
         let disk = SimulatedDisk(seed: 1)
         _ = try restore(restoration, on: disk, source(state))
         let restored = try StateMachine.restored(from: try #require(try open(disk).snapshot), on: disk)
-        #expect(restored.featureLevel == 2 && restored.members.members.map(\.info) == [nil])
+        #expect(restored.featureLevel == 7 && restored.members.members.map(\.info) == [nil])
         #expect(restored.members.members.map(\.address) == ["127.0.0.1:7401"])
     }
 

@@ -112,16 +112,16 @@ import Testing
             ])
     }
 
-    @Test func `a restore reads the cleared data only if it is of the backup's family, and not if told otherwise`()
+    @Test func `a restore reads the cleared data only if it is of the backup's family`()
         throws
     {
         var cluster = try cleared()
-        for (id, revives, reads) in [
-            ("1", false, true), ("1", true, false), ("5ecce51a29d3f6b107c2", false, true),
-            (String(repeating: "2", count: 32), false, false),
+        for (id, reads) in [
+            ("1", true), ("5ecce51a29d3f6b107c2", true),
+            (String(repeating: "2", count: 32), false),
         ] {
             cluster.facts.positions[.clearedLog("a")] = StoredPosition(cluster: id, index: 9, revision: 6, epoch: 1)
-            let steps = try cluster.plan(.restore("a", backup: "file", flags: [], revivesTokens: revives))
+            let steps = try cluster.plan(.restore("a", backup: "file", flags: []))
             #expect("\(steps)".contains("--old-data") == reads)
         }
     }

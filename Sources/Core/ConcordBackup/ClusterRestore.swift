@@ -78,7 +78,8 @@ package struct ClusterRestore: Sendable {
         try checkEmpty(disk, ignoredFiles)
         let configuration = Configuration(members: [.init(id: member, name: name, peerAddress: peerAddress)])
         state.resetForNewCluster(
-            revision: Revision(revision), epoch: Epoch(epoch), members: configuration.members.map(\.applied))
+            revision: Revision(revision), epoch: Epoch(epoch), members: configuration.members.map(\.applied),
+            takeoverClock: takesOver ? clock : nil)
         state.resumeTokens(atWallTime: wallMilliseconds)
         let hash = Formation.clusterID(configuration)
         let cluster =

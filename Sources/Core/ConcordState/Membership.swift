@@ -17,6 +17,8 @@ package struct Membership: Equatable, Sendable {
     package private(set) var former: [UInt128] = []
     /// A leader reports them, so that every member dials them, and the next restore finds them.
     package private(set) var ancestors = AncestralAddresses()
+    /// The cluster clock at which this cluster took over. Unlike the time in its id, it owes nothing to a wall clock.
+    package private(set) var takeoverClock: UInt64?
     private(set) var digest: UInt128 = 0
 
     init() {}
@@ -112,7 +114,8 @@ package struct Membership: Equatable, Sendable {
 
     /// Sets the initial configuration of a cluster restored from backup. The old members become former members, so
     /// their data directories cannot join the new cluster.
-    mutating func resetForNewCluster(_ configuration: [ClusterMember]) {
+    mutating func resetForNewCluster(_ configuration: [ClusterMember], takeoverClock: UInt64?) {
+        self.takeoverClock = takeoverClock
         ancestors = AncestralAddresses()
         change = nil
         configure(configuration)
@@ -139,9 +142,10 @@ package struct Membership: Equatable, Sendable {
     private enum Flag {
         /// In a member's role.
         static let hasPriority: UInt8 = 0x80
-        // These two follow the former members.
+        // These three follow the former members.
         static let hasChange: UInt8 = 1
         static let hasAncestors: UInt8 = 2
+        static let hasTakenOver: UInt8 = 4
         // These two are in a change.
         static let isCancelled: UInt8 = 1
         static let hasAssignments: UInt8 = 2
@@ -149,7 +153,7 @@ package struct Membership: Equatable, Sendable {
 
     /// The lowest feature level whose builds can decode this.
     var featureLevel: UInt16 {
-        guard ancestors.isEmpty else { return AncestralAddresses.featureLevel }
+        guard ancestors.isEmpty, takeoverClock == nil else { return AncestralAddresses.featureLevel }
         let isPlain = members.allSatisfy { $0.role != .observer && $0.priority == MemberAssignments.defaultPriority }
         return isPlain && change?.assignments.isEmpty != false ? 1 : MemberAssignments.featureLevel
     }
@@ -176,8 +180,11 @@ package struct Membership: Equatable, Sendable {
         }
         writer.write(UInt32(former.count))
         for id in former { writer.write(id) }
-        writer.write((change == nil ? 0 : Flag.hasChange) | (ancestors.isEmpty ? 0 : Flag.hasAncestors))
+        writer.write(
+            (change == nil ? 0 : Flag.hasChange) | (ancestors.isEmpty ? 0 : Flag.hasAncestors)
+                | (takeoverClock == nil ? 0 : Flag.hasTakenOver))
         ancestors.encode(into: &writer)
+        if let takeoverClock { writer.write(takeoverClock) }
         guard let change else { return }
         writer.write(
             (change.isCancelled ? Flag.isCancelled : 0) | (change.assignments.isEmpty ? 0 : Flag.hasAssignments))
@@ -224,8 +231,9 @@ package struct Membership: Equatable, Sendable {
             former.append(id)
         }
         for member in members where wasMember(member.id) { throw .invalid }
-        let parts = try reader.readFlags(Flag.hasChange | Flag.hasAncestors)
+        let parts = try reader.readFlags(Flag.hasChange | Flag.hasAncestors | Flag.hasTakenOver)
         if parts & Flag.hasAncestors != 0 { ancestors = try AncestralAddresses(decoding: &reader) }
+        if parts & Flag.hasTakenOver != 0 { takeoverClock = try reader.readNumber() }
         if parts & Flag.hasChange != 0 {
             let flags = try reader.readFlags(Flag.isCancelled | Flag.hasAssignments)
             let requested = try ChangeMembersOperation(

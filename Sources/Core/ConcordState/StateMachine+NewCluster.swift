@@ -16,7 +16,9 @@ extension StateMachine {
     /// - Parameter revision: far above any revision the old cluster issued, so that none is reused.
     /// - Parameter epoch: far above any epoch the old cluster reached.
     /// - Parameter members: the new cluster's members, sorted by id.
-    package mutating func resetForNewCluster(revision: Revision, epoch: Epoch, members: [ClusterMember]) {
+    package mutating func resetForNewCluster(
+        revision: Revision, epoch: Epoch, members: [ClusterMember], takeoverClock: UInt64? = nil
+    ) {
         precondition(revision >= self.revision && epoch >= self.epoch, "a restore cannot lower revision or epoch")
         self.revision = revision
         locks.lastFreed = revision.rawValue
@@ -34,13 +36,12 @@ extension StateMachine {
         let reserve = reserveLevels
         set(Room.unlimited)
         settleReserve(since: reserve, by: nil)
-        membership.resetForNewCluster(members)
+        membership.resetForNewCluster(members, takeoverClock: takeoverClock)
     }
 
-    /// Repeats the revocations that another state of the same family shows, if it is a later one.
+    /// Repeats the revocations that a later state shows.
     /// - Returns: the ids of the tokens that have lost anything, and `role:NAME` for each such role.
     package mutating func keepRevocations(of later: StateMachine) -> [[UInt8]] {
-        guard later.revision > revision else { return [] }
         let before = access
         accessTable.keepRevocations(of: later.access, clocks: (clock, later.clock), at: featureLevel)
         return before.tokenIDs.filter { before.token(named: $0) != access.token(named: $0) }

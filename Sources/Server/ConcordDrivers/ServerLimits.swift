@@ -82,6 +82,8 @@ package enum ServerLimits {
     package static let peerTroubleMilliseconds: UInt64 = 4000
     package static let redialMillisecondsMin: UInt64 = 20
     package static let redialMillisecondsMax: UInt64 = 1000
+    /// For so long after a takeover, an unknown peer at an old address is reported. It may be another cluster for good.
+    static let strangerReportMilliseconds: UInt64 = 30 * 86_400_000
     /// A member keeps the notices of its cluster's first secrets. They fit in a frame of the handshake.
     static let takeoverNoticesMax = 16
     /// The maximum number of resolver threads, enough for one per name in all but the largest clusters.

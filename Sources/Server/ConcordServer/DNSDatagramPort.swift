@@ -7,6 +7,8 @@ internal import ConcordText
 final class DNSDatagramPort: Port {
     private let socket: DatagramSocket
     private let frontEnd: DNSFrontEnd<DatagramSocket.ReturnPath>
+    private let poller: Poller
+    private let token: Token
 
     /// - Parameter listener: the TCP socket, whose port number this one shares.
     init(
@@ -16,6 +18,8 @@ final class DNSDatagramPort: Port {
         throws(StartFailure)
     {
         self.frontEnd = frontEnd
+        poller = listener.poller
+        token = Token(kind)
         socket = try DNSDatagramPort.open(address, beside: listener, kind: kind)
     }
 
@@ -29,6 +33,12 @@ final class DNSDatagramPort: Port {
         } catch {
             throw Server.listenFailure(error, flag: "--dns-listen")
         }
+    }
+
+    func hold(_ isHeld: Bool) {
+        // Changing the events of a watched descriptor allocates nothing, and so does not fail.
+        try? poller.loop.change(
+            socket.descriptor.number, token: token.rawValue, interest: Interest(reads: !isHeld, writes: false))
     }
 
     func handle(_ event: ReadyDescriptor, scratch: borrowing ScratchBuffer) {

@@ -22,8 +22,9 @@ package enum DeployCommand {
     private static let takeOver = Switch(
         "take-over", help: "Replace the old cluster, whose members then stop for good.")
     private static let drill = Switch("drill", help: "Make a copy that stops no member of the old cluster.")
-    private static let revive = Switch(
-        "revive-tokens", help: "Restore the backup's tokens even if the cleared data shows that they were revoked.")
+    private static let oldTokens = OptionalFlag(
+        "old-tokens", .choice(of: ["revoke", "revive"]),
+        help: "Whether the backup's tokens and roles lose what they lack in the cleared data. By default they do.")
     private static let leaseWait = OptionalFlag(
         "lease-wait", .duration(), help: "How long a takeover waits for the old cluster's leases to end.")
     private static let raise = OptionalFlag(
@@ -73,7 +74,7 @@ package enum DeployCommand {
                 flags: [all, discard]),
             .init(
                 "restore", summary: "Makes a new cluster on one member, from a backup or from its cleared data.",
-                arguments: [name, backup], flags: [survivor, takeOver, drill, revive, leaseWait, raise]),
+                arguments: [name, backup], flags: [survivor, takeOver, drill, oldTokens, leaseWait, raise]),
             .init("new-secret", summary: "Changes the cluster secret, with two rounds of restarts."),
             .init(
                 "back-up", summary: "Has a member copy a backup to a share every night.",
@@ -123,7 +124,8 @@ package enum DeployCommand {
             var flags = [parsed[takeOver] ? "--take-over" : "--drill"]
             if let wait = parsed[leaseWait] { flags += ["--lease-wait", "\(wait.wholeMilliseconds)ms"] }
             if let raise = parsed[raise] { flags += ["--raise", "\(raise)"] }
-            return .restore(parsed[name], backup: parsed[backup], flags: flags, revivesTokens: parsed[revive])
+            if let choice = parsed[oldTokens] { flags += ["--old-tokens", choice] }
+            return .restore(parsed[name], backup: parsed[backup], flags: flags)
         case "new-secret": return .newSecret
         case "back-up": return .backUp(parsed[name], target: parsed[target], recipient: parsed[recipient])
         default: preconditionFailure("a declared command has no implementation")

@@ -88,10 +88,10 @@ extension Replica {
         var command = encoded.decoded
         switch command.operation {
         case .lock:
-            let knowsTakeovers = state.featureLevel >= ScheduleLimits.takeoversFeatureLevel
+            // The clock of the machine that restored may have been wrong, so the takeover is dated by its age.
+            let age = state.members.takeoverClock.map { heardClusterClock - min(heardClusterClock, $0) }
             command.operation = command.operation.stamped(
-                leaderTime: wallMilliseconds,
-                takeoverTime: knowsTakeovers ? record.clusterID?.lineage.takeoverMilliseconds : nil)
+                leaderTime: wallMilliseconds, takeoverTime: age.map { wallMilliseconds - min(wallMilliseconds, $0) })
             return EncodedCommand(command)
         case .lease(.evict(let lease, _)): leaseExpiry.willEvict(lease)
         default: proposals.batchedMembershipCommand()

@@ -37,6 +37,7 @@ extension AccessToken {
             return (min(own.expiry ?? .max, resumed), dates.min { $0.milliseconds < $1.milliseconds })
         }
         roles.removeAll { !now.roles.contains($0) }
+        requestsPerSecond = [requestsPerSecond, now.requestsPerSecond].filter { $0 > 0 }.min() ?? 0
         (expiresAt, wallEnd) = earlier((expiresAt, wallEnd), (now.expiresAt, now.wallEnd))
         if ![now.proof, .digest(now.previousDigest)].contains(.digest(previousDigest)) {
             (previousDigest, previousExpiresAt) = ([], nil)

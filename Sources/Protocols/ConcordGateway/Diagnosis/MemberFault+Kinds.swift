@@ -13,6 +13,8 @@ package struct PeerTrouble: Hashable, Sendable {
         case secondRun
         /// A member of a cluster from before a takeover answers at the address, and does not stop.
         case relativeRuns
+        /// Something at such an address fails the handshake of TLS, so it cannot be told of the takeover.
+        case strangerRuns
         /// So many of the packets for the peer must be sent again.
         case losesPackets(percent: UInt64)
     }
@@ -39,6 +41,15 @@ extension MemberFault {
                 advice:
                     "Only a person can find where: look at the interfaces, switches and tunnels between the two, and at "
                     + "other traffic there.")
+            return
+        }
+        guard trouble.kind != .strangerRuns else {
+            self.init(
+                "old_member_runs", .warning, subject: trouble.address,
+                "Something answers at the old peer address \(trouble.address), and TLS keeps it from hearing of the takeover.",
+                advice:
+                    "Stop it if it is an old member, since it may grant the same locks as this cluster. Otherwise this "
+                    + "ends 30 days after the takeover.")
             return
         }
         guard trouble.kind != .relativeRuns else {

@@ -1,4 +1,5 @@
 internal import ConcordBytes
+internal import ConcordGateway
 internal import ConcordLinux
 package import ConcordRaft
 package import ConcordReplica
@@ -18,8 +19,8 @@ final class PeerLink {
     var isDismissal = false
     /// Whether the address is not a member's, but was one in the cluster from which this one has taken over.
     var isAncestral = false
-    /// Whether the latest attempt at such an address has found a member of a related cluster.
-    var meetsRelative = false
+    /// What the latest attempt at such an address has found there.
+    var ancestralTrouble: PeerTrouble.Kind?
     /// Whether to dial with the previous cluster secret, because the peer has refused the current one.
     var usesPreviousSecret = false
     /// Whether the next attempt goes without TLS, because it is optional and the peer does not speak it.
@@ -124,7 +125,11 @@ extension PeerNetwork {
 
 extension PeerDisconnectReason {
     /// For an attempt that seeks relatives, which sends its proof to nobody else.
-    var showsRelative: Bool {
-        if case .handshake(.otherCluster) = self { true } else { self == .handshake(.refused(.wrongSecret)) }
+    var ancestralTrouble: PeerTrouble.Kind? {
+        switch self {
+        case .handshake(.otherCluster), .handshake(.refused(.wrongSecret)): .relativeRuns
+        case .handshake(.tls), .handshake(.notTLS): .strangerRuns
+        default: nil
+        }
     }
 }

@@ -1,4 +1,5 @@
 internal import ConcordBytes
+internal import ConcordGateway
 package import ConcordLinux
 package import ConcordRaft
 package import ConcordReplica
@@ -26,9 +27,9 @@ package final class PeerNetwork {
     package var observers: Set<MemberID> = []
 
     private let poller: Poller
-    let log: Logger
+    private let log: Logger
     private let resolver: Resolver
-    var throttle = LogThrottle(intervalMilliseconds: 10_000)
+    private var throttle = LogThrottle(intervalMilliseconds: 10_000)
     private var random: SeededRandom
     var troubles = PeerTroubleLog()
     var links: [PeerLink] = []
@@ -231,8 +232,8 @@ package final class PeerNetwork {
         link.usesPlaintext = end == .handshake(.notTLS) && credentials.tls?.isRequired == false
         if link.usesPlaintext { return link.redialAtOnce(now: now) }
         if link.isAncestral {
-            link.meetsRelative = end.showsRelative
-            if link.meetsRelative { report(link, end, nil, now: now) }
+            link.ancestralTrouble = end.ancestralTrouble
+            if link.ancestralTrouble == .relativeRuns { report(link, end, nil, now: now) }
             return link.planAncestralRedial()
         }
         let wasLongLived = outbound?.identity != nil && now >= (outbound?.establishedAt ?? now) + 1000
@@ -353,5 +354,47 @@ package final class PeerNetwork {
         case .closed: break
         }
         if let peer = connection.identity { probe(peer, now: now) }
+    }
+
+    // MARK: Logging
+
+    private static let connectionFloodAdvice =
+        "too many connections to the peer port have not authenticated: find out where they come from"
+
+    private func report(_ link: PeerLink, _ end: PeerDisconnectReason, _ peer: PeerIdentity?, now: UInt64) {
+        if let peer {
+            log.info("peer_disconnected", [("peer", .text(peer.name)), ("address", .text(link.address))])
+        }
+        switch end {
+        case .handshake(let failure):
+            complain(link.address, "peer_refused", failure.advice, reason: failure.name, now: now)
+        case .refused:
+            complain(link.address, "peer_unreachable", "nobody listens there; is that member running?", now: now)
+        case .unanswered, .timeout:
+            complain(link.address, "peer_unreachable", "it did not answer in time", now: now)
+        case .failed(let error):
+            complain(link.address, "peer_unreachable", "\(error)", now: now)
+        case .overflow:
+            complain(
+                link.address, "peer_too_slow", "the peer's send queue overflowed, so its connection was closed",
+                now: now)
+        case .closed:
+            if peer == nil {
+                complain(link.address, "peer_unreachable", "it closed the connection in the handshake", now: now)
+            }
+        }
+    }
+
+    private func complain(
+        _ who: String, _ event: StaticString, _ advice: String, reason: String? = nil, peer: PeerIdentity? = nil,
+        now: UInt64
+    ) {
+        guard let suppressed = throttle.admit("\(who) \(event) \(reason ?? "")", now: now) else { return }
+        var fields: [(StaticString, LogValue)] = [("address", .text(who))]
+        if let peer { fields += [("peer", .text(peer.name)), ("peer_address", .text(peer.peerAddress))] }
+        if let reason { fields.append(("reason", .text(reason))) }
+        fields.append(("advice", .text(advice)))
+        if suppressed > 0 { fields.append(("repeated", .number(suppressed))) }
+        log.warning(event, fields)
     }
 }

@@ -1,5 +1,6 @@
 package import ConcordGateway
 internal import ConcordLinux
+internal import ConcordModel
 internal import ConcordRaft
 internal import ConcordReplica
 
@@ -39,7 +40,8 @@ extension PeerNetwork {
         let callers = inbound.elements.filter(\.isProven)
         let closed = links.compactMap { link -> PeerTrouble? in
             if link.isAncestral {
-                return link.meetsRelative ? PeerTrouble(.relativeRuns, peer: "", address: link.address) : nil
+                guard let kind = link.ancestralTrouble, kind == .relativeRuns || isTakeoverRecent else { return nil }
+                return PeerTrouble(kind, peer: "", address: link.address)
             }
             if let peer = link.outbound?.identity {
                 guard !callers.contains(where: { $0.identity?.id == peer.id }) else { return nil }
@@ -52,6 +54,11 @@ extension PeerNetwork {
             return caller.identity.map { PeerTrouble(.cannotBeDialled, peer: $0.name, address: link.address) }
         }
         return troubles.update(closed: closed, hasPeers: !callers.isEmpty, now: now) + findLosses(now: now)
+    }
+
+    private var isTakeoverRecent: Bool {
+        let time = credentials.identity.clusterID?.lineage.takeoverMilliseconds ?? 0
+        return SystemClock.wallMilliseconds() < time + ServerLimits.strangerReportMilliseconds
     }
 
     private func findLosses(now: UInt64) -> [PeerTrouble] {

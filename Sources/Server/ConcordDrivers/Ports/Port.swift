@@ -19,11 +19,13 @@ package protocol Port: AnyObject {
     func serveTLS(scratch: borrowing ScratchBuffer, isReloaded: Bool)
     /// Sends the output of this turn, and leaves the rest to the next if that takes longer than `budget`.
     func flush(scratch: borrowing ScratchBuffer, nanoseconds budget: UInt64?)
+    /// Leaves new clients and datagrams with the kernel, or takes them again.
+    func hold(_ isHeld: Bool)
     /// Refuses new clients from now on.
     func stopListening()
 }
 
-/// A port without connections needs only `handle` and `flush`.
+/// A port without connections needs only `handle`, `flush` and `hold`.
 extension Port {
     package var descriptorsMax: Int { 0 }
     package var nextDeadline: UInt64 { .max }

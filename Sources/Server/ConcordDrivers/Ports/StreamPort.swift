@@ -80,10 +80,9 @@ package final class StreamPort: Port {
         return min(wheel.nextDeadline ?? .max, listener.resumesAt ?? .max)
     }
 
-    /// The admin socket stays open to the end, because an operator may need it most during a shutdown.
-    /// Leaves new clients in the kernel's backlog, or takes them again.
     package func hold(_ isHeld: Bool) { if isHeld { listener.pause() } else { listener.resume(now: gateway.now) } }
 
+    /// The admin socket stays open to the end, because an operator may need it most during a shutdown.
     package func stopListening() { if !isAdmin { listener.close() } }
 
     // MARK: Accepting

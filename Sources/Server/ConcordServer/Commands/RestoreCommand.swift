@@ -13,6 +13,8 @@ enum RestoreCommand {
     struct Options: Sendable {
         var file: String
         var oldData: String?
+        /// Whether tokens lose what they lack in `oldData`; `nil` leaves that to its cluster.
+        var revokes: Bool?
         var directory: String
         var name: String
         var peerAddress: String
@@ -34,7 +36,7 @@ enum RestoreCommand {
                 ? try StoppedDirectory.content(of: options.file) : try read(options.file)
             var later: OldData?
             if let path = options.oldData { later = try OldData(in: path, after: source) }
-            let revoked = later.map { source.state.keepRevocations(of: $0.state) } ?? []
+            let revoked = try later?.keepRevocations(in: &source.state, revokes: options.revokes) ?? []
             let lock = try lockedDirectory(options.directory)
             let id = MemberID(SystemRandom.uint128())
             let security = RestoredSecurity(source.state, revoked: revoked)

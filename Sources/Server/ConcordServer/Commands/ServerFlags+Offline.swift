@@ -14,6 +14,10 @@ extension ServerFlags {
         "old-data", .path(),
         help: "the data directory of a stopped member of the old cluster; what its tokens have lost since the backup "
             + "stays lost")
+    static let oldTokens = OptionalFlag(
+        "old-tokens", .choice(of: ["revoke", "revive"]),
+        help: "whether tokens and roles lose what they lack in --old-data; by default they do, and a restore asks if "
+            + "that directory is of another restore")
     static let newName = Flag(
         "name", environment: "CONCORD_NAME", memberName, default: "concord",
         help: "the new member's name; kept in the data directory")
@@ -51,7 +55,8 @@ extension ServerFlags {
             cluster answers with a quorum. Old members that return later stop as soon as they meet the new cluster.
             """,
         flags: [
-            from, oldData, takeOver, drill, leaseWait, data, newName, peerListen, advertisePeer, raiseRevision,
+            from, oldData, oldTokens, takeOver, drill, leaseWait, data, newName, peerListen, advertisePeer,
+            raiseRevision,
             raiseEpoch,
         ],
         examples: [
@@ -108,7 +113,8 @@ extension ServerFlags {
         let start = RestoredStart(
             listen: listen, advertised: arguments[advertisePeer], name: arguments[newName], data: arguments[data])
         return RestoreCommand.Options(
-            file: arguments[from], oldData: arguments[oldData], directory: arguments[data], name: arguments[newName],
+            file: arguments[from], oldData: arguments[oldData], revokes: arguments[oldTokens].map { $0 == "revoke" },
+            directory: arguments[data], name: arguments[newName],
             peerAddress: "\(address)",
             takesOver: arguments[takeOver], leaseWait: arguments[leaseWait],
             revisionRaise: UInt64(arguments[raiseRevision] ?? 0), epochRaise: UInt64(arguments[raiseEpoch] ?? 0),

@@ -218,13 +218,13 @@ extension ServerLoop {
     func beginStartHold() {
         guard replica.record.clusterID != nil, startHold?.isOver(hasTriedAll: peers.hasTriedAll, now: now) == false
         else { return startHold = nil }
-        for port in ingress.streamPorts { port.hold(true) }
+        for port in ingress.ports { port.hold(true) }
     }
 
     func endStartHoldIfOver() {
         guard exit == nil, startHold?.isOver(hasTriedAll: peers.hasTriedAll, now: now) == true else { return }
         startHold = nil
-        for port in ingress.streamPorts { port.hold(false) }
+        for port in ingress.ports { port.hold(false) }
     }
 
     /// This writes on the loop, which happens only when an old member names one that nobody knew.

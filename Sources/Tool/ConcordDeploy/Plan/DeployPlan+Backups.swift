@@ -48,7 +48,7 @@ extension DeployPlan {
         try known(facts.positions[question], question)
     }
 
-    mutating func restore(_ name: String, backup: String?, flags: [String], revivesTokens: Bool) throws(DeployStop) {
+    mutating func restore(_ name: String, backup: String?, flags: [String]) throws(DeployStop) {
         if let backup, try position(.backup(backup)) == nil { throw .refused("\(backup) cannot be restored") }
         for member in names where try reachable(member)?.hasData == true {
             throw .refused("\(member) still has its data: run 'concord-deploy clear --all' first")
@@ -62,7 +62,7 @@ extension DeployPlan {
         }
         let source = backup == nil ? MachineProtocol.clearedData : "-"
         var words = ["restore", "--from", source, "--name", own, "--peer-listen", peer] + flags
-        if let backup, !revivesTokens, let source = try position(.backup(backup)),
+        if let backup, let source = try position(.backup(backup)),
             try position(.clearedLog(name))?.isRelative(of: source) == true
         {
             words += ["--old-data", MachineProtocol.clearedData]

@@ -35,8 +35,8 @@ package struct DeployPlan {
             try requireRemoved(try chosen(name))
             try clearMachine(name, discards: discards)
         case .clearAll(let discards): try clearAll(discards: discards)
-        case .restore(let name, let backup, let flags, let revivesTokens):
-            try restore(try chosen(name), backup: backup, flags: flags, revivesTokens: revivesTokens)
+        case .restore(let name, let backup, let flags):
+            try restore(try chosen(name), backup: backup, flags: flags)
         case .newSecret: try changeSecret()
         case .backUp(let name, let target, let recipient):
             try backUp(try chosen(name), target: target, recipient: recipient)

@@ -14,7 +14,7 @@ package enum DeployStage: Equatable, Sendable {
     case clear(String, discards: Bool)
     case clearAll(discards: Bool)
     /// Without a backup, the member's cleared data is restored. The flags are for `concordd restore`.
-    case restore(String, backup: String?, flags: [String], revivesTokens: Bool = false)
+    case restore(String, backup: String?, flags: [String])
     case newSecret
     case backUp(String, target: String, recipient: String?)
 

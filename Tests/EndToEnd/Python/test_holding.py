@@ -112,11 +112,26 @@ class Renewals(Holding):
             self.renew(lock)
         self.assertEqual([it.member for it in self.requests(RENEWAL)][:8], [0, 1, 2, 0, 1, 2, 0, 1])
 
+    def test_a_lease_outlasts_a_refused_token_until_its_cutoff(self):
+        for answer, cause in [
+            (problem(401, "unauthenticated"), "unauthenticated"),
+            (problem(403, "forbidden"), "forbidden"),
+            (lambda seen: renewed(seen, code="forbidden"), "may not renew"),
+        ]:
+            with self.subTest(cause), self.losing(f"not renewed in time.*{cause}") as lock:
+                self.script(RENEWAL, answer)
+                suspend(0.34 * TTL)
+                until(lambda: lock.check() or lock.remaining > 0.7 * TTL, "a renewal")
+                self.script(RENEWAL, then=answer)
+                count = len(self.requests(RENEWAL))
+                suspend(lock.remaining - 0.2 * TTL - 2)
+                self.assertFalse(lock.wait_lost(0.5))
+                self.assertTrue(lock.wait_lost(PATIENCE))
+                self.assertLess(len(self.requests(RENEWAL)) - count, 40)
+
     def test_any_other_refusal_is_a_loss(self):
         for answer, cause in [
             (lambda seen: renewed(seen, code="lease_expired"), "lease_expired"),
-            (lambda seen: renewed(seen, code="forbidden"), "forbidden"),
-            (problem(401, "unauthenticated"), "unauthenticated"),
             (problem(409, "other_cluster"), "other_cluster"),
         ]:
             self.script(RENEWAL, answer)

@@ -48,7 +48,7 @@ class Request:
     is_release: bool = False
     """A release goes without an id if the cluster has no room for one."""
     is_renewal: bool = False
-    """A renewal has a connection of its own, and only a member's refusal ends its attempts."""
+    """A renewal has a connection of its own, and only a member's refusal of the lease ends its attempts."""
     waits: bool = False
     """Whether the member holds the request until something happens."""
 
@@ -381,6 +381,7 @@ def _refusal(request: Request, status: int, body: bytes) -> Retry | ConcordError
     error = kind(str(code), detail, status=status, outcome_unknown=problem.get("outcome") == "unknown" or status == 500)
     # A full disk (507) needs an operator, so a call does not wait for it.
     is_passing = status in (408, 504) or (status in (409, 429, 503) and problem.get("retryable"))
-    if is_passing or (request.is_renewal and (status == 429 or status >= 500 or problem.get("retryable"))):
+    # A lease outlives a refused access token, whose successor may be on its way.
+    if is_passing or (request.is_renewal and (status in (401, 403, 429) or status >= 500 or problem.get("retryable"))):
         return Retry(error, after)
     return error

@@ -127,8 +127,13 @@ class Keeper:
         results = await self._ask(batch, request, parse)
         for index, lease in enumerate(batch):
             result = results[index] if results else None
+            if result == "forbidden":
+                # The lease outlives a refused access token, so it counts until its cutoff.
+                lease.obstacle = "the access token may not renew it"
+                self.cluster.runtime.loop.call_later(min(lease.patience, limits.BACKOFF_MAX), self._rest, lease)
+                continue
             if isinstance(result, str):
-                lease.lose(f"it was revoked or evicted, has expired, or is no longer this token's ({result})")
+                lease.lose(f"it was revoked or evicted, or has expired ({result})")
             elif result is not None and lease.lock and result > lease.confirmed:
                 self.cluster.runtime.spawn(self._confirm(lease, lease.lock, sent, result))
                 continue

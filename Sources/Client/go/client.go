@@ -98,6 +98,7 @@ func New(config Config) (*Client, error) {
 		running:   map[*context.CancelFunc]struct{}{},
 		pending:   map[chan struct{}]struct{}{},
 	}
+	c.successor.note(strings.ToLower(inherited.cluster))
 	c.keeper = newKeeper(c)
 	return c, nil
 }

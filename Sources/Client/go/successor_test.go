@@ -26,3 +26,19 @@ func TestAClientNamesTheNewestSuccessorThatItHasSeen(t *testing.T) {
 		<-done
 	}
 }
+
+func TestTheClusterOfAnEnclosingCommandCountsAsSeen(t *testing.T) {
+	const successor = "695451ee53205ecce51a3185c5000007"
+	for _, c := range []struct{ cluster, endpoints, named string }{
+		{successor, "", successor},
+		{"695451ee53205be579f1ea1a9eaa8a35", "", ""},
+		{successor, "http://127.0.0.1:1", ""},
+	} {
+		inherit(t, "/outer", "4")
+		t.Setenv("CONCORD_LOCK_CLUSTER", c.cluster)
+		t.Setenv("CONCORD_ENDPOINTS", c.endpoints)
+		s := newSerialStage(t)
+		s.get(s.ctx)
+		expectEqual(t, s.expect("GET").Header.Get("Concord-Successor"), c.named)
+	}
+}

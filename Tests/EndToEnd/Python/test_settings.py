@@ -150,6 +150,14 @@ class Settings(Scripted):
             concord.Client().put("/a", "")
             self.assertEqual(sent(), [None, None])
 
+    def test_the_cluster_of_the_command_counts_as_seen(self):
+        original, successor = "695451ee53205be579f1ea1a9eaa8a35", "695451ee53205ecce51a3185c5000007"
+        variables = {"CONCORD_LOCK": "/a", "CONCORD_FENCING_TOKEN": "5", "CONCORD_ENDPOINTS": self.endpoints[0]}
+        for cluster, member, named in [(successor, 0, successor), (original, 0, None), (successor, 1, None)]:
+            with mock.patch.dict(os.environ, variables, CONCORD_LOCK_CLUSTER=cluster):
+                concord.Client(self.endpoints[member]).get("/a")
+            self.assertEqual(self.seen[-1].headers.get("Concord-Successor"), named)
+
     def test_an_error_can_leave_a_worker_process(self):
         error = pickle.loads(pickle.dumps(concord.Unavailable("timeout", "late", status=504, outcome_unknown=True)))
         self.assertEqual((type(error), error.status, error.outcome_unknown), (concord.Unavailable, 504, True))

@@ -104,6 +104,8 @@ class Cluster:
         self.id: str | None = None
         # The newest cluster that has answered and has taken over from another. Its ancestors refuse this client.
         self._successor = ""
+        if settings.inherited:
+            self._note_successor((settings.inherited_cluster or "").lower())
         self.is_out = False
         self.writers: list[_Writer] = []
         self._calls = asyncio.Semaphore(limits.CALLS_MAX)

@@ -12,7 +12,7 @@ from troubles import DURATIONS, KINDS, Fault
 
 # A thread or task of the example has died of an exception.
 DEATHS = ["Exception in thread", "Exception in ASGI", "Exception in 'lifespan'", "SynchronousOnlyOperation",
-          "Internal Server Error", "Error handling request", "raised unexpected", "panic"]
+          "Error handling request", "raised unexpected", "panic"]
 
 
 class Day:
@@ -35,28 +35,38 @@ class Day:
             drawn += self.random.sample(kinds, len(kinds))
         return drawn[:count]
 
-    def suffer(self, kind, seconds=0):
+    def suffer(self, kinds, seconds=0):
+        """The faults of a pair such as "late-token+stop" begin in that order, and also end in it."""
         time.sleep(self.random.uniform(1, 3))
         lasting = {it: self.lasting_processes(it) for it in self.instances}
-        fault = Fault(kind, seconds or self.random.choice(DURATIONS))
-        self.faults.append(fault)
-        with KINDS[kind](self, fault):
+        under_way = []
+        for kind in kinds.split("+"):
+            fault = Fault(kind, seconds or self.random.choice(DURATIONS))
+            self.faults.append(fault)
+            under_way.append((fault, steps := KINDS[kind](self, fault)))
+            next(steps)
+            fault.is_graceful = fault.is_graceful and kind == kinds
             print(f"{fault.began:.0f}: {kind} {fault.about}")
-            self.publish(f"notice {len(self.faults)}", fault.absent)
-        fault.ended = time.time()
-        seconds = Recovery(self, fault.ended).wait()
+        self.publish(f"notice {len(self.faults)}")
+        for fault, steps in under_way:
+            next(steps, None)
+            fault.ended = time.time()
+        recovery = Recovery(self, fault.ended)
+        seconds = recovery.wait()
         self.slowest = max(self.slowest, seconds)
-        print(f"    lasted {fault.ended - fault.began:.1f} s, and the bank recovered in {seconds:.1f} s")
+        print(f"    lasted {fault.ended - under_way[0][0].began:.1f} s; recovered in {seconds:.1f} s",
+              *(f"(last: {it})" for it in recovery.complaints[:1]))
         for instance, pids in lasting.items():
-            is_same = self.lasting_processes(instance) == pids
-            check(is_same or instance in fault.renewed, f"a process of {instance.name} was restarted")
+            is_renewed = any(instance in fault.renewed for fault, _ in under_way)
+            check(is_renewed or self.lasting_processes(instance) == pids, f"a process of {instance.name} was restarted")
 
     @staticmethod
     def lasting_processes(instance):
         return {instance.master} if instance.service == "worker" else set(instance.viewers)
 
-    def publish(self, notice, absent=None):
-        member = next(it for it in self.cluster.members if it is not absent)
+    def publish(self, notice):
+        absent = [fault.absent for fault in self.faults if not fault.ended]
+        member = next(it for it in self.cluster.members if it not in absent)
         until(lambda: member.ask("PUT", "/v1/kv/bank/config/notice?timeout=1s", notice).status == 200, "a new notice")
         self.notice = notice
 
@@ -85,6 +95,7 @@ class Day:
             audit.overlaps(ledger), audit.lost_updates(ledger, visits, balance),
             audit.lost_runs(ledger, self.began, ended), audit.repeated_runs(ledger, self.faults),
             audit.broken_runs(ledger, self.faults), audit.failed_visits(visits, self.faults),
+            [f"a program has failed: {it}" for it in visits if it.status == 500],
             [f"no customer was served at {route}" for route in ROUTES if route not in served],
             [f"{it.paths[1].name} has {text!r}" for it in Process.started for text in DEATHS
              if not it.name.startswith("member") and text in it.err],

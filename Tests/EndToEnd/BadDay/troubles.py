@@ -1,5 +1,4 @@
 """The faults of the day. Each begins before its `yield`, and has ended when it returns."""
-import contextlib
 import os
 import signal
 import time
@@ -55,6 +54,15 @@ def kill(day, fault):
     yield
     fault.seconds //= 2
     fault.wait()
+    victim.launch().started()
+
+
+def stop(day, fault):
+    victim, _ = at_work(day, day.instances)
+    fault.about, fault.renewed = victim.name, [victim]
+    victim.ask_to_stop()
+    yield
+    victim.stopped()
     victim.launch().started()
 
 
@@ -138,5 +146,8 @@ def deployment(day, fault):
     second.launch().started()
 
 
-KINDS = {it.__name__.replace("_", "-"): contextlib.contextmanager(it)
-         for it in [kill, member_kill, frozen_member, late_token, certificates, proxy_errors, forks, deployment]}
+KINDS = {it.__name__.replace("_", "-"): it
+         for it in [kill, stop, member_kill, frozen_member, late_token, certificates, proxy_errors, forks, deployment]}
+# No program starts while it would be refused, since that counts as a mistake, and fails at once.
+PAIRS = ["frozen-member+deployment", "member-kill+forks", "late-token+stop", "proxy-errors+stop"]
+DRAWN = [*(kind for kind in KINDS if kind != "stop"), *PAIRS]

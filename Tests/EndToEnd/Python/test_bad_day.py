@@ -9,7 +9,7 @@ sys.path += [str(ROOT / "Tests/EndToEnd" / folder) for folder in ("BadDay", "Pro
 from bank import EXAMPLE, copy_sources
 from day import Day
 from plants import PLANTS
-from troubles import DURATIONS, KINDS
+from troubles import DRAWN, DURATIONS
 
 
 def install():
@@ -23,7 +23,7 @@ def main(seed=1, faults=0, kind=(), plant=""):
     if plant:
         return find(seed, PLANTS[plant])
     day = Day(seed)
-    for drawn in day.draw(list(kind or KINDS), faults):
+    for drawn in day.draw(list(kind or DRAWN), faults):
         day.suffer(drawn)
     day.close(seconds_min=5)
 

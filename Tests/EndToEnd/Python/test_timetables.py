@@ -93,6 +93,18 @@ class Timetables(Scripted):
         self.script(START, problem(409, "conflict"), *[problem(507, "no_space")] * 2, problem(403, "forbidden"))
         self.assertRaises(concord.AccessDenied, self.client.run_each, "/a", self.fail, cron="@daily")
 
+    def test_a_loop_that_has_only_stood_by_outlasts_a_refusal(self):
+        self.script("POST /v1/locks", problem(401, "unauthenticated"))
+        self.loop(lambda _: None, answer("blocked", wait_ms=60_000), answer("started"))
+        self.assertEqual(self.results(), [True])
+
+    def test_a_start_whose_answer_is_lost_is_pursued_through_a_refusal(self):
+        for refusal in problem(401, "unauthenticated"), Answer(b"<html>", 403):
+            self.seen.clear()
+            self.script(START, BROKEN, refusal, answer("started"))
+            self.assertTrue(self.client.run_once("/a", lambda _: None, period="1h", ttl=TTL))
+            self.assertEqual(len({it.body["lease"] for it in self.requests(START)}), 1)
+
     def test_a_failed_run_is_not_tried_again_once_it_is_too_late(self):
         starts = self.loop(lambda _: 1 / 0, answer("started", -61_000), answer("started"), retry=True, late=60)
         self.assertEqual([it.body.get("after_ms") for it in starts], [None, -61_000])

@@ -214,18 +214,20 @@ class Job:
         """Returns None if an occurrence is due. Without a lease, this takes no revision and no room in the state."""
         request = Request("POST", url("schedules", self._path), body=self._body(caller.cluster))
         answer = await caller.cluster.send(request, _answer, timeout=limits.START_MAX)
+        # A due run has yet to show that the token may get a lease.
+        self._has_worked = self._has_worked or answer.outcome != "blocked"
         self._note(caller.cluster, answer)
         return None if answer.outcome == "blocked" else answer
 
     def _note(self, cluster: Cluster, answer: _Answer) -> None:
-        # A due run has yet to show that the token may get a lease.
-        self._has_worked = self._has_worked or answer.outcome != "blocked"
         if answer.has_conflict:
             cluster.runtime.log(logging.WARNING, "two different schedules share the lock %s", self._path)
         if name := answer.passed_over:
             cluster.runtime.log(logging.WARNING, "the new schedule of %s passes over %s", self._path, name)
 
     async def _ask(self, contender: Contender, kept: KeptLease) -> _Answer:
+        """Pursues an unknown outcome for as long as the lease lasts, since a repeated start gets the same answer."""
+        trouble = Trouble(kept.cluster.runtime, f"the start of {self._path}")
         while True:
             body = {**self._body(kept.cluster), "lease": kept.id}
             request = Request("POST", url("schedules", self._path), body=body, cluster=kept.cluster_id, is_write=True)
@@ -238,10 +240,13 @@ class Job:
                 contender.may_start_over = was_certain and not error.outcome_unknown
                 error.outcome_unknown = not contender.may_start_over
                 has_time = now() < contender.deadline < math.inf and error.code != "conflict"
-                if not isinstance(error, Unavailable) or not (error.outcome_unknown or has_time):
+                if error.outcome_unknown and is_turned_away(error):
+                    await asyncio.sleep(min(trouble.note(error), kept.patience))
+                elif not isinstance(error, Unavailable) or not (error.outcome_unknown or has_time):
                     raise
                 continue
             contender.may_start_over = answer.token is None
+            self._has_worked = True
             self._note(kept.cluster, answer)
             return answer
 

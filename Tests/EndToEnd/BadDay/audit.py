@@ -63,26 +63,23 @@ def lost_runs(ledger, began, ended):
 
 
 def repeated_runs(ledger, faults):
-    """With `retry`, work may repeat only if a fault has come between its end and the record of its success."""
-    def is_excused(done):
-        return any(fault.began - RECORDING <= done.at <= fault.ended and (fault.cuts_off or done.pid in fault.killed)
+    """A job is called again, and skips its work, only if a fault has come between its end and its result's record."""
+    def is_excused(end):
+        return any(fault.began - RECORDING <= end.at <= fault.ended and (fault.cuts_off or end.pid in fault.killed)
                    for fault in faults)
 
-    return [f"a repeated run: {again} comes after {done}" for done, again in repeats(ledger) if not is_excused(done)]
-
-
-def repeats(ledger):
-    done = {}
+    ends = {}
     for step in ledger:
-        if step.step == "done":
-            done[step.lock, step.number] = step
-        elif step.step == "begins" and (step.lock, step.number) in done:
-            yield done.pop((step.lock, step.number)), step
+        end = ends.get((step.lock, step.number))
+        if end and not (step.step == "skips" and is_excused(end)):
+            yield f"a repeated run: {step} comes after {end}"
+        if step.step in ("done", "skips"):
+            ends[step.lock, step.number] = step
 
 
 def broken_runs(ledger, faults):
     """A deployment lets a run end."""
-    finished = {(it.lock, it.token) for it in ledger if it.step == "done"}
+    finished = {(it.lock, it.token) for it in ledger if it.step in ("done", "skips")}
     last_steps = {(it.lock, it.token): it for it in ledger if it.lock in OFFSETS}
     for run, step in last_steps.items():
         if run not in finished and any(it.is_graceful and it.began <= step.at <= it.ended for it in faults):

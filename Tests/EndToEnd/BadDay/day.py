@@ -106,4 +106,4 @@ class Day:
         terms_count = len({it.token for it in ledger if it.step == "leads"})
         print(f"{len(self.faults)} faults in {ended - self.began:.0f} s, recovery within {self.slowest:.1f} s; "
               f"{balance} deposits, {terms_count} terms, {runs_count} periods, "
-              f"{len(list(audit.repeats(ledger)))} runs repeated after a fault had kept their result from the cluster")
+              f"{sum(it.step == 'skips' for it in ledger)} calls that found their period done")

@@ -67,9 +67,9 @@ class Duties:
 
 
 def _audit(run: concord.Run) -> None:
-    """Stands for two seconds of work, in steps that are much shorter than a fifth of the TTL."""
     with psycopg.connect(autocommit=True) as database:
-        for step in ["begins", *["works"] * 7, "done"]:
+        is_done = database.execute(*ledger.is_done(run)).fetchone() == (True,)
+        for step in ["skips"] if is_done else ledger.AUDIT:
             run.wait_lost(0.25)
             run.check()
-            database.execute(*ledger.entry(run, step, int(run.period_start.timestamp())))
+            database.execute(*ledger.entry(run, step, ledger.period(run)))

@@ -86,9 +86,10 @@ async def preside(lock: concord.AsyncLock) -> None:
 
 async def audit(run: concord.AsyncRun) -> None:
     async with await connect() as database:
-        for step in ["begins", *["works"] * 7, "done"]:
+        is_done = await (await database.execute(*ledger.is_done(run))).fetchone() == (True,)
+        for step in ["skips"] if is_done else ledger.AUDIT:
             await asyncio.sleep(0.25)
-            await database.execute(*ledger.entry(run, step, int(run.period_start.timestamp())))
+            await database.execute(*ledger.entry(run, step, ledger.period(run)))
 
 
 def main() -> None:

@@ -9,6 +9,11 @@ CREATE TABLE ledger (
     number bigint NOT NULL
 );
 
+-- A job can be called again for a period whose success could not be recorded, so it looks here first.
+CREATE FUNCTION is_done(text, bigint) RETURNS boolean LANGUAGE sql AS $$
+    SELECT EXISTS (SELECT FROM ledger WHERE lock = $1 AND number = $2 AND step = 'done')
+$$;
+
 -- What each process last saw of the configuration.
 CREATE TABLE views (
     pid integer PRIMARY KEY,

@@ -79,6 +79,13 @@ func (t *teller) preside(ctx context.Context, lock *concord.Lock) error {
 
 // audit stands for two seconds of work, in steps that are much shorter than a fifth of the TTL.
 func (t *teller) audit(ctx context.Context, run *concord.Run) error {
+	var isDone bool
+	if err := t.database.QueryRow("SELECT is_done($1, $2)", run.Path, run.PeriodStart.Unix()).Scan(&isDone); err != nil {
+		return err
+	}
+	if isDone {
+		return t.record(run.Lock, "skips", run.PeriodStart.Unix())
+	}
 	for _, step := range []string{"begins", "works", "works", "works", "works", "works", "works", "works", "done"} {
 		if err := pause(ctx, 250*time.Millisecond); err != nil {
 			return err

@@ -41,9 +41,14 @@ class Recovery:
         rows = query(f"SELECT pid FROM views WHERE at > to_timestamp({self.since}) AND NOT stale "
                      f"AND notice = '{self.day.notice}'")
         self.current.update(int(pid) for [pid] in rows)
-        viewers = {it: it.viewers for it in self.day.instances}
-        return [f"a view of {it.name} is not current" for it, pids in viewers.items()
-                if len(pids) < VIEWERS[it.service] or not self.current.issuperset(pids)]
+        complaints = []
+        for instance in self.day.instances:
+            pids = instance.viewers
+            if len(pids) < VIEWERS[instance.service]:
+                complaints.append(f"{instance.name} has only {len(pids)} processes")
+            complaints += [f"the view of {instance.name} in process {it} is not current"
+                           for it in pids if it not in self.current]
+        return complaints
 
     def listings(self):
         complaints = []

@@ -14,8 +14,9 @@ from surroundings import query
 EXAMPLE = "docs/examples/bank"
 PYTHON = ROOT / ".build/bad-day/bin"
 DOOR_PORT, FRONT_PORTS = 8443, (8001, 8002)
-# The processes of each instance that have views, and those of them that campaign.
-VIEWERS = {"front": 1, "teller": 1, "accounts": 2, "worker": 3}
+# How many processes of each instance have views at least, and how many campaign. Celery takes seconds to replace a
+# child, so one of its two may be missing.
+VIEWERS = {"front": 1, "teller": 1, "accounts": 2, "worker": 2}
 CANDIDATES = {"front": 1, "teller": 1, "accounts": 2, "worker": 1}
 # An import of Django or Celery is slow on a busy machine. The bound on recovery counts from its end.
 START_MAX = 90

@@ -18,6 +18,7 @@ class Recovery:
         self.admin = day.cluster.members[0]
         self.complaints = []
         self.current = set()
+        self.behind = list(day.instances)
         self.unreached = {(caller, callee) for caller in day.instances for callee in day.instances
                           if callee.service in CALLERS.get(caller.service, [])}
 
@@ -42,12 +43,15 @@ class Recovery:
                      f"AND notice = '{self.day.notice}'")
         self.current.update(int(pid) for [pid] in rows)
         complaints = []
-        for instance in self.day.instances:
+        for instance in list(self.behind):
             pids = instance.viewers
+            found = [f"the view of {instance.name} in process {it} is not current"
+                     for it in pids if it not in self.current]
             if len(pids) < VIEWERS[instance.service]:
-                complaints.append(f"{instance.name} has only {len(pids)} processes")
-            complaints += [f"the view of {instance.name} in process {it} is not current"
-                           for it in pids if it not in self.current]
+                found.append(f"{instance.name} has only {len(pids)} processes")
+            if not found:
+                self.behind.remove(instance)
+            complaints += found
         return complaints
 
     def listings(self):

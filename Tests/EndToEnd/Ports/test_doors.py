@@ -316,7 +316,8 @@ def undo_leaves_a_hidden_value_and_restores_the_rest() -> None:
 def undo_moves_a_counter_only_with_the_permission_to_create() -> None:
     one, admin = closed_under_open_parent(Cluster())
     admin.zookeeper("setACL", one.key, [(3, "world", "anyone")], -1)
-    step = {"op": "put", "key": one.key, "value": "mine", "if_revision": admin.member.get(f"/v1/kv{one.key}")["revision"]}
+    revision = admin.member.get(f"/v1/kv{one.key}")["revision"]
+    step = {"op": "put", "key": one.key, "value": "mine", "if_revision": revision}
     answers = [one.http("POST", "/v1/undo", {"steps": [step | more]}) for more in ({"next_sequence": 9}, {})]
     equal(["forbidden" in answer for answer in answers], [True, False], f"what is refused in {answers}")
 

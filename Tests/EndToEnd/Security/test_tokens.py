@@ -77,7 +77,10 @@ def watch_across_rotation(_):
     concord("put", "/app", "second")
     until(lambda: "second" in watcher.out, "the event after the rotation")
     concord("token", "revoke", "app")
-    check(watcher.wait() == 1 and "unauthenticated" in watcher.out + watcher.err, "the watch outlived its token")
+    concord("put", "/app", "third")
+    until(lambda: "keeps trying: unauthenticated" in watcher.err, "the watch says that it is refused")
+    check("third" not in watcher.out and watcher.is_running(), f"after the revocation, the watch has: {watcher.out}")
+    watcher.kill()
 
 
 def audit_log(members):

@@ -45,7 +45,8 @@ def hold_in_python(urls: str, name: str) -> None:
     while True:
         try:
             with client.lock("/job") as lock:
-                subprocess.run(["sh", "-c", JOB, name, "TOKEN"], env=os.environ | {"TOKEN": str(lock.token)}, check=True)
+                variables = os.environ | {"TOKEN": str(lock.token)}
+                subprocess.run(["sh", "-c", JOB, name, "TOKEN"], env=variables, check=True)
         except concord.ConcordError as error:
             print(f"{name}: {error}", flush=True)
         time.sleep(0.1)

@@ -15,18 +15,20 @@ final class EventReporter: Sendable {
     }
 
     private let handler: (@Sendable (ConcordEvent) -> Void)?
-    /// Whether the trouble of a registration goes to standard error, because no error or handler would show it.
-    private let printsRegistrations: Bool
+    /// Whether the trouble of a registration or a stream goes to standard error, because no error or handler would show it.
+    private let printsTrouble: Bool
     /// `nil` in virtual time, where the handler is called directly.
     private let queue: DispatchQueue?
     private let now: @Sendable () -> Duration
     private let state: Mutex<State>
+    /// Whether a refusal has been reported, and nothing has succeeded since.
+    private let isRefused = Atomic(false)
 
     init(_ handler: (@Sendable (ConcordEvent) -> Void)?, members: [ConcordEndpoint], _ environment: ClientEnvironment) {
         self.handler = handler
         now = environment.now
         state = Mutex(State(outage: OutageTracker(members: members)))
-        printsRegistrations = handler == nil && environment.hasProcess
+        printsTrouble = handler == nil && environment.hasProcess
         queue = environment.usesThreads ? DispatchQueue(label: "concord-events") : nil
     }
 
@@ -34,9 +36,9 @@ final class EventReporter: Sendable {
         if let handler { deliver(event(), to: handler) }
     }
 
-    /// Reports that a registration is in trouble, or that the trouble is over.
+    /// Reports that a registration or a stream is in trouble, or that the trouble is over.
     func reportTrouble(_ event: ConcordEvent) {
-        guard printsRegistrations else { return report(event) }
+        guard printsTrouble else { return report(event) }
         deliver(event) { try? FileHandle.standardError.write(contentsOf: Data("concord: \($0.message)\n".utf8)) }
     }
 
@@ -46,6 +48,17 @@ final class EventReporter: Sendable {
                 .retry, .info, "\(what()) failed at \(endpoint), and is tried again: \(reason)",
                 ["endpoint": endpoint.description, "reason": reason])
         }
+    }
+
+    /// A refusal may never pass, so it is told even without a handler.
+    func retrying(_ what: String, at endpoint: ConcordEndpoint, after error: ConcordError) {
+        guard error.isRefusal, !error.isTransient, !isRefused.exchange(true, ordering: .relaxed) else {
+            return retrying(what, at: endpoint, after: error.description)
+        }
+        reportTrouble(
+            ConcordEvent(
+                .retry, .warning, "\(what) is refused at \(endpoint), and keeps trying: \(error)",
+                ["endpoint": endpoint.description, "reason": error.description]))
     }
 
     func renewalFailed(of lease: String, at endpoint: ConcordEndpoint, _ reason: String) {
@@ -79,6 +92,7 @@ final class EventReporter: Sendable {
 
     /// Notes that a request or a stream has succeeded, which ends an outage.
     func served(by member: @autoclosure () -> ConcordEndpoint) {
+        isRefused.store(false, ordering: .relaxed)
         guard handler != nil else { return }
         let member = member()
         if let event = state.withLock({ $0.outage.succeed(at: member, now: now) }) { report(event) }

@@ -40,7 +40,7 @@ extension ConcordClient {
                 hasLed = hasLed || isLoss
                 if error.isRefusal {
                     let member = executor.ring[executor.ring.first]
-                    executor.events.retrying("the campaign for \(election)", at: member, after: error.description)
+                    executor.events.retrying("the campaign for \(election)", at: member, after: error)
                 }
                 try LeaseScope.requireValid()
                 try await backOff()

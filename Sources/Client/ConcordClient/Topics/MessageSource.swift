@@ -52,7 +52,7 @@ struct MessageSource: ElementSource {
             hasOpened = false
             let wereAllAsked = pace.failures + 1 >= executor.ring.count
             if !hasBegun, wereAllAsked, executor.environment.now() >= deadline { throw interruption }
-            try await executor.pause(&pace, retrying: "a subscription", after: interruption.description)
+            try await executor.pause(&pace, retrying: "a subscription", after: interruption)
         }
     }
 

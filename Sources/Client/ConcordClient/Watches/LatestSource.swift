@@ -92,7 +92,7 @@ struct LatestSource<Element: Equatable & Sendable>: ElementSource {
                 element = try decode(reply)
             } catch {
                 guard error.isRefusal else { throw error }
-                try await executor.pause(&pace, retrying: "a long poll", after: error.description)
+                try await executor.pause(&pace, retrying: "a long poll", after: error)
                 return nil
             }
             noteSuccess()
@@ -113,7 +113,7 @@ struct LatestSource<Element: Equatable & Sendable>: ElementSource {
         }
         guard problem.mayBeRetried || problem.error.isRefusal else { throw problem.error }
         try await executor.pause(
-            &pace, retrying: "a long poll", after: problem.error.description, atLeast: problem.retryAfter)
+            &pace, retrying: "a long poll", after: problem.error, atLeast: problem.retryAfter)
         return nil
     }
 
@@ -129,6 +129,17 @@ extension RequestExecutor {
         _ pace: inout RetryPace, retrying what: String, after reason: String, atLeast: Duration = .zero
     ) async throws(ConcordError) {
         if !Task.isCancelled { events.retrying(what, at: ring[pace.member], after: reason) }
+        try await backOff(&pace, atLeast: atLeast)
+    }
+
+    func pause(
+        _ pace: inout RetryPace, retrying what: String, after error: ConcordError, atLeast: Duration = .zero
+    ) async throws(ConcordError) {
+        if !Task.isCancelled { events.retrying(what, at: ring[pace.member], after: error) }
+        try await backOff(&pace, atLeast: atLeast)
+    }
+
+    private func backOff(_ pace: inout RetryPace, atLeast: Duration) async throws(ConcordError) {
         let pause = pace.pause(ring, environment)
         if pause > .zero { await environment.sleep(max(pause, atLeast)) }
         if Task.isCancelled { throw ConcordError(.cancelled, detail: "the task was cancelled") }

@@ -74,7 +74,7 @@ struct WatchSource: ElementSource {
         stream = nil
         let wereAllAsked = pace.failures + 1 >= executor.ring.count
         if !hasBegun, wereAllAsked, let patience, executor.environment.now() - start >= patience { throw error }
-        try await executor.pause(&pace, retrying: "the watch of \(path)", after: error.description)
+        try await executor.pause(&pace, retrying: "the watch of \(path)", after: error)
     }
 
     private mutating func openStream() throws(ConcordError) -> LineStream {

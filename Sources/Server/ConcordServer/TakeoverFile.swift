@@ -12,7 +12,7 @@ struct TakeoverFile: Equatable {
     /// The tags of a `TakeoverNotice`, for each secret with which this member has run.
     var tags: [[UInt8]] = []
 
-    private static let name = "takeover"
+    static let name = "takeover"
     private static let bytesMax = 64 << 10
 
     init(addresses: [String]) { self.addresses = addresses }

@@ -58,25 +58,26 @@ def a_scheduled_run_since_the_backup_is_repeated_only_by_a_retry() -> None:
 
 def a_restore_keeps_the_revocations_in_the_old_data() -> None:
     old = old_cluster()
-    names = ["kept", "revoked", "rotated", "narrowed"]
+    names = ["kept", "slowed", "revoked", "rotated", "narrowed"]
     old[0].concord("role", "set", "idle", "--allow", "kv:read:/other/")
     for name in names:
         old[0].concord("token", "create", name, "--role", "admin", "--out", f"{name}.token")
     old[0].concord("snapshot", "save", "later")
     old[0].concord("token", "revoke", "revoked")
+    old[0].concord("token", "update", "slowed", "--rate", "50")
     old[0].concord("token", "rotate", "rotated", "--overlap", "0s", "--out", "new.token")
     old[0].concord("token", "update", "narrowed", "--role", "idle")
     old[0].concord("token", "create", "planted", "--role", "admin", "--out", "planted.token")
     kill(old)
     new = Member("d", flags=secret("first")).with_certificate()
     report = run(*restore_words(new, "--drill", "--old-data", "a", source="later"))
-    check("since the backup: narrowed revoked rotated\n" in report, report)
+    check("since the backup: narrowed revoked rotated slowed\n" in report, report)
     check("as in the backup: admin kept\n" in report, report)
     new.token = old[0].token
     new.start()
     secrets = [Path(f"{name}.token").read_text().strip() for name in [*names, "new", "planted"]]
     statuses = [new.ask("GET", "/v1/kv/site", headers={"Authorization": f"Bearer {one}"}).status for one in secrets]
-    equal(statuses, [200, 401, 401, 403, 401, 401], "what the tokens get")
+    equal(statuses, [200, 200, 401, 401, 403, 401, 401], "what the tokens get")
     new.stop()
     check("is of the cluster" in run(*restore_words(Member("e"), "--drill", "--old-data", "d"), code=78), "other data")
 

@@ -1,5 +1,6 @@
 """A cluster that takes over stops its ancestors, and nobody returns to one. A drill harms nobody."""
 import contextlib
+import ctypes
 import os
 import shutil
 import signal
@@ -30,6 +31,7 @@ from launcher import (
 )
 
 SUPERSEDED = 69
+IN_MOVED_TO, IN_CREATE = 0x80, 0x100
 
 
 def secret(name: str, flag: str = "--cluster-secret-file") -> list[str]:
@@ -81,9 +83,15 @@ def a_takeover_needs_a_purpose_and_waits_for_the_old_cluster() -> None:
     kill(old[:2])
     until(lambda: not old[2].is_ready(), "the survivor has no quorum")
     until(lambda: "s ago." in typed(old[2:], "doctor").stdout, "the doctor says how old the survivor's data is")
+    # The files' times are too coarse to show the order in which they appear.
+    libc = ctypes.CDLL(None)
+    events = libc.inotify_init()
+    check(libc.inotify_add_watch(events, b"d", IN_CREATE | IN_MOVED_TO) >= 0, "the directory cannot be watched")
     began = time.monotonic()
     run(*restore_words(new, "--take-over"))
     check(time.monotonic() - began >= 15, "a lease that the backup lacks may still last")
+    names = os.read(events, 1 << 16)
+    check(names.index(b"takeover\0") < names.index(b"member\0"), "a power cut can leave a member without the old addresses")
 
 
 def old_members_that_start_serve_nothing() -> None:

@@ -42,8 +42,9 @@ enum RestoreCommand {
             let security = RestoredSecurity(source.state, revoked: revoked)
             let old = options.takesOver ? oldCluster(of: source, later, options) : nil
             if let old { try old.awaitEnd(for: options.leaseWait ?? .milliseconds(old.leaseWaitMilliseconds)) }
-            let summary = try make(source, later, id, options)
+            // This comes first, so that no power cut leaves a member that can start but dials no old address.
             if let old { try record(old, in: options.directory) }
+            let summary = try make(source, later, id, options)
             withExtendedLifetime(lock) { report(summary, id, options, security) }
             return .success
         } catch {
@@ -151,7 +152,7 @@ enum RestoreCommand {
         do throws(ClusterRestoreError) {
             return try restoration.make(
                 source.state, of: later?.cluster ?? source.cluster, at: source.position, on: disk,
-                ignoredFiles: InterruptedRestore.ignoredFiles)
+                ignoredFiles: InterruptedRestore.ignoredFiles.union([TakeoverFile.name]))
         } catch {
             // Another process has added files since the emptiness check. They must not be deleted.
             if case .notEmpty = error { throw OfflineFailure(exit: .configuration, message: "\(error)") }

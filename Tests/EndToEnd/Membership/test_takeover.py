@@ -91,7 +91,8 @@ def a_takeover_needs_a_purpose_and_waits_for_the_old_cluster() -> None:
     run(*restore_words(new, "--take-over"))
     check(time.monotonic() - began >= 15, "a lease that the backup lacks may still last")
     names = os.read(events, 1 << 16)
-    check(names.index(b"takeover\0") < names.index(b"member\0"), "a power cut can leave a member without the old addresses")
+    is_in_order = names.index(b"takeover\0") < names.index(b"member\0")
+    check(is_in_order, "a power cut can leave a member without the old addresses")
 
 
 def old_members_that_start_serve_nothing() -> None:

@@ -1,4 +1,6 @@
 extension ConcordClient {
+    static let permitPrefix = "permit-"
+
     /// Acquires a permit of a FIFO counting semaphore and runs `body`. `body` is cancelled before its permit can
     /// expire, and at the next renewal if somebody deletes its node.
     ///
@@ -27,7 +29,7 @@ extension ConcordClient {
     private func waitForPermit(
         _ semaphore: String, _ limit: Int, _ lease: ConcordLease, until deadline: Duration?
     ) async throws -> ConcordLease {
-        let place = try await lease.join(semaphore, prefix: "permit-", ConcordValue("\(limit)"))
+        let place = try await lease.join(semaphore, prefix: ConcordClient.permitPrefix, ConcordValue("\(limit)"))
         while true {
             let holders = try await retrying(until: deadline) {
                 try await oldestChildren(of: semaphore, count: limit, values: true)

@@ -3,6 +3,7 @@ import ConcordAPI
 import ConcordCalendar
 import ConcordClient
 import ConcordCommandLine
+import ConcordModel
 import Foundation
 
 /// What a child command holds while it runs.
@@ -96,6 +97,7 @@ extension Tool {
                 let left = deadline.map { max(.zero, $0 - clock.now) }
                 return .success(
                     try await attempt(claim, path, triesOnce: wait == .zero, left, process) { lease, locks in
+                        try await waitForOtherKind(claim, path, lease, until: deadline) { notice.cancel() }
                         notice.cancel()
                         held = lease
                         hasLed = true
@@ -129,6 +131,25 @@ extension Tool {
         }
     }
 
+    /// Keeps a lock and a semaphore on one path from running side by side, unless one encloses the other.
+    private func waitForOtherKind(
+        _ claim: CommandClaim, _ path: NodePath, _ lease: ConcordLease, until deadline: ContinuousClock.Instant?,
+        onWait: () -> Void
+    ) async throws {
+        guard !locks.tokens.contains(where: { $0.lock == path }), !locks.permits.contains(path) else { return }
+        let isPermit = if case .permit = claim { true } else { false }
+        // A run has been recorded, so giving up would lose it.
+        let isRun = if case .run = claim { true } else { false }
+        let wait = isRun ? nil : deadline.map { max(.zero, $0 - .now) }
+        try await client.waitForOtherKind(at: path.text, before: lease, wait: wait) {
+            try await CallerRights(of: client).allow(Right(isPermit ? .locks : .kv, .read, Key(path.bytes)))
+        } onWait: {
+            onWait()
+            guard wait != .zero, !isRun || console.errorIsTerminal else { return }
+            note("waiting for \(path.text), which is in use as a \(isPermit ? "lock" : "semaphore")")
+        }
+    }
+
     /// - Parameter body: gets the lease, and the locks that the child holds.
     private func attempt(
         _ claim: CommandClaim, _ path: NodePath, triesOnce: Bool, _ wait: Duration?, _ process: CommandProcess,
@@ -156,7 +177,9 @@ extension Tool {
             }
         case .leadership(let candidate): value = ConcordValue(candidate)
         case .permit(let limit):
-            return try await client.withPermit(path.text, limit: limit, ttl: leaseTTL, wait: wait) {
+            var locks = locks
+            locks.permits.append(path)
+            return try await client.withPermit(path.text, limit: limit, ttl: leaseTTL, wait: wait) { [locks] in
                 try await body($0, locks)
             }
         }

@@ -6,8 +6,11 @@ import ConcordCommandLine
 struct LockEnvironment {
     static let periodName = "CONCORD_PERIOD"
     static let occurrenceName = "CONCORD_OCCURRENCE"
+    static let permitsName = "CONCORD_SEMAPHORE"
 
     private(set) var tokens: [FencingTokenText]
+    /// The semaphores of which enclosing commands hold a permit.
+    var permits: [NodePath]
     var cluster: String?
     /// When the period of `--once-per` begins, or the occurrence of `--cron` is due.
     var period: String?
@@ -18,6 +21,9 @@ struct LockEnvironment {
         let inherited = try InheritedLocks(environment, for: parsed.endpoints, usesTLS: parsed.hasTLSFiles)
         tokens = inherited.tokens
         cluster = inherited.cluster
+        permits = (environment[LockEnvironment.permitsName] ?? "").utf8.split(separator: UInt8(ascii: " ")).compactMap {
+            try? NodePath(percentEncoded: ArraySlice($0))
+        }
     }
 
     /// Adds `lock` as the innermost lock.
@@ -31,15 +37,18 @@ struct LockEnvironment {
     }
 
     var variables: [(name: String, value: String)] {
-        [
-            (
-                InheritedLocks.lockName,
-                tokens.map { String(decoding: $0.lock.percentEncoded, as: UTF8.self) }.joined(separator: " ")
-            ),
+        func list(_ paths: [NodePath]) -> String {
+            paths.map { String(decoding: $0.percentEncoded, as: UTF8.self) }.joined(separator: " ")
+        }
+        var variables: [(name: String, value: String)] = [
+            (InheritedLocks.lockName, list(tokens.map(\.lock))),
             (InheritedLocks.tokenName, tokens.map { "\($0.token)" }.joined(separator: " ")),
             (InheritedLocks.clusterName, cluster ?? ""),
-        ] + (period.map { [(LockEnvironment.periodName, $0)] } ?? [])
-            + (occurrence.map { [(LockEnvironment.occurrenceName, $0)] } ?? [])
+        ]
+        if let period { variables.append((LockEnvironment.periodName, period)) }
+        if let occurrence { variables.append((LockEnvironment.occurrenceName, occurrence)) }
+        if !permits.isEmpty { variables.append((LockEnvironment.permitsName, list(permits))) }
+        return variables
     }
 }
 

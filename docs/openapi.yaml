@@ -1266,6 +1266,13 @@ paths:
             more of the four names. Leave out arguments, which may contain secrets.
           schema: {type: string}
           example: host=db1&pid=42&user=root&program=backup.sh
+        - name: Concord-Lock
+          in: header
+          description: |
+            Also takes this lock for the new lease, if it is free. It is encoded like a form, has at most 4,096 bytes,
+            and has `path` and optionally `value`. If the reply has no `token`, ask for the lock under the lease.
+          schema: {type: string}
+          example: path=/billing
       requestBody:
         required: true
         content:
@@ -4009,6 +4016,8 @@ components:
         lease: {$ref: "#/components/schemas/LeaseID"}
         ttl_ms: {type: integer, description: The lease's full TTL.}
         revision: {type: integer, description: "The revision of the last change to anything the lease owns, or of its grant."}
+        token: {type: integer, description: "The fencing token, if the grant has taken the lock in `Concord-Lock`. A replay omits it."}
+        lock_held: {type: boolean, description: "True if another lease holds that lock, and otherwise absent."}
     LeaseStatus:
       type: object
       required: [lease, ttl_ms, remaining_ms, revision, nodes, locks]

@@ -2,7 +2,7 @@ import ConcordAPI
 import ConcordModel
 import Testing
 
-/// Tests the headers `Concord-Cluster` and `Concord-Process`.
+/// Tests the headers `Concord-Cluster`, `Concord-Process` and `Concord-Lock`.
 @Suite struct HolderTests {
     private let api = EndpointFixture()
     private let grant = #"{"ttl":"10s"}"#
@@ -24,6 +24,22 @@ import Testing
         for text in ["", "pid", "pid=x", "host=%f", "host=%ff", "new=1", "host=" + String(repeating: "a", count: 1020)]
         {
             #expect(api.answer("POST /v1/leases", ["Concord-Process: \(text)"], body: grant)?.status == 400, "\(text)")
+        }
+    }
+
+    @Test func `a grant carries a well-formed lock from feature level 7, and refuses any other`() {
+        var api = api
+        var status = EndpointFixture.status()
+        for level in [6, 7] as [UInt16] {
+            status.featureLevel = level
+            api.localMember.refresh(status: status, readiness: .ready)
+            let operation = api.ask("POST /v1/leases", ["Concord-Lock: value=%FF+&path=%2Fa"], body: grant)?.operation
+            let lock = level < 7 ? nil : FirstLock(key("/a"), value: [0xFF, 0x20])
+            #expect(operation == .lease(.grant(ttlMilliseconds: 10_000, lock: lock)))
+        }
+        let long = "path=/a&value=" + String(repeating: "a", count: 4096)
+        for text in ["", "/a", "path=/", "path=a", "path=/%ff", "value=1", "path=/a&path=/b", "path=/a&wait=1s", long] {
+            #expect(api.answer("POST /v1/leases", ["Concord-Lock: \(text)"], body: grant)?.status == 400, "\(text)")
         }
     }
 

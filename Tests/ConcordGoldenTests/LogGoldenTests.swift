@@ -82,6 +82,10 @@ import Testing
             MachineGoldenTests.attachmentWithMetadata, ("prolong leases", .lease(.prolong([LeaseID(258)]))),
         ] + ScheduleGoldenTests.operations + CapacityGoldenTests.operations + [
             ("undo", undo), ("raise the revision", .zooKeeper(.raiseRevision(Revision(0x1_0000_0002)))),
+            (
+                "grant a lease with a lock",
+                .lease(.grant(ttlMilliseconds: 10_000, lock: FirstLock(Key(text: "/l"), value: [1])))
+            ),
         ]
 
     static let registration: InstanceRegistration = {

@@ -40,6 +40,14 @@ import Testing
         #expect(codes == [.forbidden, nil, nil, .forbidden, .forbidden, .forbidden])
     }
 
+    @Test mutating func `a new lease neither takes nor sees a lock without the right to it`() {
+        _ = machine.apply(Command(operation: .raiseFeatureLevel(7)))
+        let grant = Operation.lease(.grant(ttlMilliseconds: 1000, lock: FirstLock(Key(text: "/l"))))
+        let outcomes = ["one", "admin", "one"].map { send(grant, as: token($0)) }
+        #expect(outcomes.map(\.code) == [nil, nil, nil])
+        #expect(outcomes.map(\.details) == [nil, .firstLock(isGranted: true), nil])
+    }
+
     @Test mutating func `a replay shows its old value only to a caller who may still send the write`() {
         let create = Operation.put(PutOperation(key: Key(text: "/early"), value: [], condition: .absent))
         self.create("second", role: "admin")

@@ -153,6 +153,8 @@ private func checkFencingTokens(_ text: [UInt8]) {
 }
 
 private func checkProcess(_ text: [UInt8]) {
+    let field = URLComponent.fields(ofForm: ArraySlice("value=\(URLComponent.encoded(bytes: text))".utf8))?.first
+    precondition(field?.value == text, "the value of a lock changes in its header")
     guard let process = ProcessDocument(header: text[...]) else { return }
     let spelling = [UInt8](process.header.utf8)
     precondition(spelling.count <= ModelLimits.leaseProcessBytesMax, "a process does not fit its header")

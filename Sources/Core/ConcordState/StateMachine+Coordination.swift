@@ -45,12 +45,16 @@ extension StateMachine {
     mutating func perform(_ operation: LeaseOperation, of command: Command) throws(RefusalError) -> Outcome {
         let wallMilliseconds = command.wallMilliseconds
         switch operation {
-        case .grant(let ttlMilliseconds, let process):
+        case .grant(let ttlMilliseconds, let process, let lock):
             let change = change(.client, wallMilliseconds: wallMilliseconds)
-            _ = try tree.grantLease(
+            let lease = try tree.grantLease(
                 ttlMilliseconds: ttlMilliseconds, owner: tokenID(of: command), process: process, settings, change)
+            var details: Outcome.Details?
+            if let lock { details = take(lock, for: lease, of: command) }
             revision = Revision(change.revision)
-            return outcome(.leaseGranted, number: ttlMilliseconds)
+            var granted = outcome(.leaseGranted, number: ttlMilliseconds)
+            granted.details = details
+            return granted
         case .revoke(let lease):
             try requireLease(lease)
             endLeases([lease], .leaseRevoked, wallMilliseconds: wallMilliseconds)
@@ -76,6 +80,24 @@ extension StateMachine {
         case .prolong(let leases):
             for lease in leases { tree.leases.prolong(lease, clock: clock) }
             return outcome(.leaseGranted, number: nil)
+        }
+    }
+
+    /// Gives the lock to a lease in the revision of its grant, so the fencing token equals the lease's id.
+    /// - Returns: `nil` if a request for the lock would be refused for another reason than its holder.
+    private mutating func take(_ lock: FirstLock, for lease: LeaseID, of command: Command) -> Outcome.Details? {
+        if isAccessEnabled {
+            let (right, caller) = (Right(.locks, .write, lock.path), Principal(bytes: command.principal))
+            guard accessTable.denial(of: right, to: caller, clock: clock) == nil else { return nil }
+        }
+        let change = change(.client, wallMilliseconds: command.wallMilliseconds)
+        do throws(RefusalError) {
+            try tree.checkKeyAndValue(lock.path, valueCount: lock.value?.count ?? 0, settings)
+            let claim = LockClaimRequest(lock: lock.path, lease: lease, value: lock.value)
+            _ = try locks.acquire(claim, &tree.leases, clock: clock, settings, change)
+            return .firstLock(isGranted: true)
+        } catch {
+            return error.code == .lockHeld ? .firstLock(isGranted: false) : nil
         }
     }
 

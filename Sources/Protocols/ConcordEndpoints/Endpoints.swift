@@ -142,8 +142,8 @@ package struct Endpoints: Sendable {
         case .depart: return try depart(request, parameters)
         case .leave: return try leave(request, parameters)
         case .startRun: return try startRun(request, parameters, localMember)
-        case .grantLease, .keepAlive, .keepAliveMany, .readLease, .listLeases, .endLease, .evictLease, .acquireLock,
-            .releaseLock,
+        case .grantLease: return try grantLease(request, parameters, localMember)
+        case .keepAlive, .keepAliveMany, .readLease, .listLeases, .endLease, .evictLease, .acquireLock, .releaseLock,
             .readLock, .listLocks, .setGuard, .readGuard, .removeGuard, .register, .drain, .deregister, .readService,
             .report, .listGuards, .listServices, .watch, .watchMany, .finishRun, .forgetSchedule,
             .readSchedule,

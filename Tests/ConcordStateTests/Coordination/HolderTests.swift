@@ -74,4 +74,29 @@ import Testing
         let second = send(.lease(.grant(ttlMilliseconds: 1000, process: [1])), retry: .key([1]))
         #expect(second.replayed && second.code == nil && second.revision == first.revision)
     }
+
+    private var grantWithLock: Operation { .lease(.grant(ttlMilliseconds: 1000, lock: FirstLock(lock, value: [7]))) }
+
+    @Test mutating func `a new lease takes a free lock in its own revision, and does not queue for a held one`() {
+        #expect(send(grantWithLock).code == .featureLevelTooLow)
+        _ = send(.raiseFeatureLevel(7))
+        let (first, second) = (send(grantWithLock), send(grantWithLock))
+        #expect(first.details == .firstLock(isGranted: true) && second.details == .firstLock(isGranted: false))
+        let holder = machine.lockView(lock).holder
+        #expect(holder?.token == first.revision && holder?.lease.rawValue == first.revision.rawValue)
+        #expect(holder?.value == [7])
+        _ = send(.lease(.revoke(LeaseID(first.revision.rawValue))))
+        #expect(machine.lockView(lock).holder == nil)
+    }
+
+    @Test mutating func `a grant without its lock finds the lease of an earlier attempt, or voids a later one`() {
+        _ = send(.raiseFeatureLevel(7))
+        let plain = Operation.lease(.grant(ttlMilliseconds: 1000))
+        let first = send(plain, retry: .key([1]))
+        let late = send(grantWithLock, retry: .key([1]))
+        #expect(late.revision == first.revision && late.details == nil && machine.lockView(lock).holder == nil)
+        let granted = send(grantWithLock, retry: .key([2]))
+        let replay = send(plain, retry: .key([2]))
+        #expect(replay.replayed && replay.revision == granted.revision && replay.details == nil)
+    }
 }

@@ -10,7 +10,8 @@ extension Operation {
         case .changeMembers(let change) where !change.assignments.isEmpty: MemberAssignments.featureLevel
         case .increment, .delete, .raiseFeatureLevel, .changeMembers, .cancelMemberChange: 1
         case .memberInfo(let update): update.ancestors.isEmpty ? 2 : AncestralAddresses.featureLevel
-        case .lease(.grant(_, let process)) where !process.isEmpty: ModelLimits.holdersFeatureLevel
+        case .lease(.grant(_, _, .some)): FirstLock.featureLevel
+        case .lease(.grant(_, let process, nil)) where !process.isEmpty: ModelLimits.holdersFeatureLevel
         case .lease(.evict): ModelLimits.holdersFeatureLevel
         case .lease(.prolong): ModelLimits.leaseDeadlinesFeatureLevel
         case .lock(.schedule(let operation)) where operation.takeoverTime != nil: ScheduleLimits.takeoversFeatureLevel
@@ -40,9 +41,9 @@ extension Operation {
     }
 
     /// The form that a retry record hashes. It lacks what may differ between two attempts: the description of the
-    /// process, the agent's claim, and the times that the members have filled in.
+    /// process, a lease's first lock, the agent's claim, and the times that the members have filled in.
     package var essence: Operation {
-        guard case .lease(.grant(let ttlMilliseconds, _)) = self else {
+        guard case .lease(.grant(let ttlMilliseconds, _, _)) = self else {
             if case .lock = self { return unstamped }
             if case .service(let operation) = self, let unclaimed = operation.unclaimed { return .service(unclaimed) }
             return self

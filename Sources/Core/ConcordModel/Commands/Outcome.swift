@@ -222,11 +222,13 @@ package struct Outcome: Equatable, Sendable {
     package var valuesOmitted: Bool
     package var details: Details?
 
-    /// The results in another protocol's terms. They are not stored, so a replay has none.
+    /// Further results, mostly in another protocol's terms. They are not stored, so a replay has none.
     package indirect enum Details: Equatable, Sendable {
         case znodes([ZNodeResult])
         case etcd(EtcdResponse)
         case consul(ConsulResult)
+        /// The new lease has its first lock, or another lease has it.
+        case firstLock(isGranted: Bool)
     }
 
     /// One result for each request of a `SessionWrite`.

@@ -16,13 +16,17 @@ extension LeaseOperation {
 
     func encodeBody(into writer: inout ByteWriter) {
         var flags: UInt16 = 0
-        if case .grant(_, let process) = self, !process.isEmpty { flags = 1 }
+        if case .grant(_, let process, let lock) = self {
+            flags = (process.isEmpty ? 0 : 1) | (lock == nil ? 0 : 2) | (lock?.value == nil ? 0 : 4)
+        }
         writer.write(flags)
         switch self {
-        case .grant(let ttlMilliseconds, let process):
+        case .grant(let ttlMilliseconds, let process, let lock):
             precondition(process.count <= ModelLimits.leaseProcessBytesMax, "the process is too long to encode")
             writer.write(ttlMilliseconds)
             if !process.isEmpty { writer.writeBytes(process) }
+            if let lock { writer.write(key: lock.path) }
+            if let value = lock?.value { writer.write(value: value) }
         case .revoke(let lease): writer.write(lease.rawValue)
         case .evict(let lease, let ttlMilliseconds):
             writer.write(lease.rawValue)
@@ -35,13 +39,15 @@ extension LeaseOperation {
     }
 
     init(kind: UInt8, decoding reader: inout ByteReader) throws(ByteError) {
-        let flags = try Operation.readFlags(&reader, known: kind == 32 ? 1 : 0)
+        let flags = try Operation.readFlags(&reader, known: kind == 32 ? 7 : 0)
         switch kind {
         case 32:
             let ttlMilliseconds = try reader.readUInt64()
-            let process = flags == 0 ? [] : try reader.readBytes(limit: ModelLimits.leaseProcessBytesMax)
-            guard flags == 0 || !process.isEmpty else { throw .invalid }
-            self = .grant(ttlMilliseconds: ttlMilliseconds, process: process)
+            let process = flags & 1 == 0 ? [] : try reader.readBytes(limit: ModelLimits.leaseProcessBytesMax)
+            guard flags & 1 == 0 || !process.isEmpty, flags & 6 != 4 else { throw .invalid }
+            var lock = flags & 2 == 0 ? nil : FirstLock(try reader.readKey())
+            if flags & 4 != 0 { lock?.value = try reader.readBytes(limit: FirstLock.bytesMax) }
+            self = .grant(ttlMilliseconds: ttlMilliseconds, process: process, lock: lock)
         case 33: self = .revoke(LeaseID(try reader.readUInt64()))
         case 34, 58:
             let count = try reader.readCount(limit: ModelLimits.leasesPerExpiryMax, bytesEach: 8)

@@ -2,7 +2,7 @@
 /// when it ends. Keep-alives are not operations, because most of them never enter the log.
 package enum LeaseOperation: Equatable, Sendable {
     /// The lease's id is the revision of this grant. `process` describes the owner to people, and may be empty.
-    case grant(ttlMilliseconds: UInt64, process: [UInt8] = [])
+    case grant(ttlMilliseconds: UInt64, process: [UInt8] = [], lock: FirstLock? = nil)
     /// Ends the lease at its owner's request.
     case revoke(LeaseID)
     /// Ends leases that the leader found were not renewed in time. Never proposed by a client.
@@ -17,6 +17,22 @@ package enum LeaseOperation: Equatable, Sendable {
     /// How long a lease is kept for a TTL. The 3% margin allows for clock drift: 1% for the leader's clock, 1% for the
     /// client's and 1% in reserve.
     package static func lifetime(ofTTL milliseconds: UInt64) -> UInt64 { milliseconds + milliseconds * 3 / 100 + 1 }
+}
+
+/// A lock that a new lease takes with its grant if it can, which saves the holder a request. Whatever keeps the lease
+/// from taking it, the grant succeeds, and the holder learns the reason when it asks for the lock itself.
+package struct FirstLock: Equatable, Sendable {
+    package static let featureLevel: UInt16 = 7
+    /// The path and the value travel in one header.
+    package static let bytesMax = 4096
+
+    package var path: Key
+    package var value: [UInt8]?
+
+    package init(_ path: Key, value: [UInt8]? = nil) {
+        self.path = path
+        self.value = value
+    }
 }
 
 /// The owner of a node after a write.

@@ -1,5 +1,3 @@
-import ConcordBytes
-
 /// The process behind a lease, as it describes itself in the header `Concord-Process`. It is shown to people, and
 /// nothing depends on it.
 package struct ProcessDocument: Codable, Hashable, Sendable {
@@ -21,10 +19,10 @@ package struct ProcessDocument: Codable, Hashable, Sendable {
     /// Parses `host=db1&pid=42&user=root&program=backup.sh`, encoded like a form. Other names are ignored.
     /// - Returns: `nil` if the text is malformed or has none of the four names.
     package init?(header: ArraySlice<UInt8>) {
-        for field in header.split(separator: UInt8(ascii: "&")) {
-            let parts = field.split(separator: UInt8(ascii: "="), maxSplits: 1, omittingEmptySubsequences: false)
-            guard parts.count == 2, let value = ProcessDocument.decode(parts[1]) else { return nil }
-            switch String(decoding: parts[0], as: UTF8.self) {
+        guard let fields = URLComponent.fields(ofForm: header) else { return nil }
+        for field in fields {
+            guard let value = String(validating: field.value, as: UTF8.self) else { return nil }
+            switch field.name {
             case "host": host = value
             case "user": user = value
             case "program": program = value
@@ -56,21 +54,5 @@ package struct ProcessDocument: Codable, Hashable, Sendable {
         let name = [program, pid.map { program == nil ? "pid \($0)" : "(pid \($0))" }].compactMap(\.self)
         let place = [user, host].compactMap(\.self).joined(separator: "@")
         return [name.joined(separator: " "), place].filter { !$0.isEmpty }.joined(separator: " of ")
-    }
-
-    private static func decode(_ text: ArraySlice<UInt8>) -> String? {
-        var bytes: [UInt8] = []
-        var rest = text
-        while let byte = rest.popFirst() {
-            guard byte == UInt8(ascii: "%") else {
-                bytes.append(byte == UInt8(ascii: "+") ? UInt8(ascii: " ") : byte)
-                continue
-            }
-            guard let high = rest.popFirst()?.hexadecimalValue, let low = rest.popFirst()?.hexadecimalValue else {
-                return nil
-            }
-            bytes.append(high << 4 | low)
-        }
-        return String(validating: bytes, as: UTF8.self)
     }
 }

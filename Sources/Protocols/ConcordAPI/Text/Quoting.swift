@@ -1,3 +1,5 @@
+import ConcordBytes
+
 // Both work on bytes. `String` compares whole characters, so it misses a quote or an ampersand before an accent.
 
 /// An argument of a command that Concord prints for someone to paste.
@@ -33,6 +35,35 @@ package enum URLComponent {
     /// Percent-encodes all bytes except the unreserved characters of RFC 3986 §2.3.
     package static func encoded(bytes: some Sequence<UInt8>) -> String {
         String(decoding: encode(bytes) { $0.isAlphanumeric || "-._~".utf8.contains($0) }, as: UTF8.self)
+    }
+
+    /// Parses `a=1&b=x%20y`, in which `+` stands for a space. Returns `nil` if the text is malformed.
+    package static func fields(ofForm text: ArraySlice<UInt8>) -> [(name: String, value: [UInt8])]? {
+        var fields: [(name: String, value: [UInt8])] = []
+        for field in text.split(separator: UInt8(ascii: "&")) {
+            guard let sign = field.firstIndex(of: UInt8(ascii: "=")), let value = decode(field[(sign + 1)...]) else {
+                return nil
+            }
+            fields.append((String(decoding: field[..<sign], as: UTF8.self), value))
+        }
+        return fields
+    }
+
+    private static func decode(_ text: ArraySlice<UInt8>) -> [UInt8]? {
+        var bytes: [UInt8] = []
+        bytes.reserveCapacity(text.count)
+        var rest = text
+        while let byte = rest.popFirst() {
+            guard byte == UInt8(ascii: "%") else {
+                bytes.append(byte == UInt8(ascii: "+") ? UInt8(ascii: " ") : byte)
+                continue
+            }
+            guard let high = rest.popFirst()?.hexadecimalValue, let low = rest.popFirst()?.hexadecimalValue else {
+                return nil
+            }
+            bytes.append(high << 4 | low)
+        }
+        return bytes
     }
 
     static func encode(_ bytes: some Sequence<UInt8>, except isPlain: (UInt8) -> Bool) -> [UInt8] {

@@ -44,6 +44,7 @@ package final class AuditRecord: Sendable {
         guard !result.isDenial, let operation else { return result.missing.map { ["needs \($0.text)"] } ?? [] }
         switch operation {
         case .delete(let delete): return delete.recursive ? ["recursive"] : []
+        case .lease(.grant(_, _, let lock?)): return ["asks for the lock \(lock.path.text)"]
         case .changeSettings(let values): return values.map { "\($0.setting.name) \($0.value)" }
         case .capacity(.setQuota(let quota)):
             return [

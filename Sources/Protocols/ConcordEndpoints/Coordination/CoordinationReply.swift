@@ -23,6 +23,8 @@ enum CoordinationReply: Equatable, Sendable {
     case services(ServicesFormat)
     case serviceChanges(name: [UInt8])
     indirect case runStart(Timetable, callerTime: Int64?)
+    /// A run was asked for in a zone that this member does not know. The job's record tells whether others do.
+    indirect case unknownZone(String, message: String)
     case changedSchedule
     case schedule
     case schedules

@@ -11,7 +11,6 @@ extension Endpoints {
         _ action: Action, _ request: HTTPRequest, _ parameters: QueryParameters
     ) throws(Problem) -> EndpointDecision {
         switch action {
-        case .grantLease: return try grantLease(request, parameters)
         case .keepAlive: return try keepAliveOne(request, parameters)
         case .keepAliveMany: return try keepAliveMany(request, parameters)
         case .readLease: return try readLease(request, parameters)
@@ -39,7 +38,7 @@ extension Endpoints {
         case .watch: return try watch(request, parameters)
         case .watchMany: return try watchMany(request, parameters)
         case .readNode, .putNode, .createSequential, .increment, .deleteNode, .transact, .importNodes, .publish,
-            .startRun, .readTopic, .setRetention, .deleteTopic, .listTopics, .readCluster, .moveLeadership,
+            .grantLease, .startRun, .readTopic, .setRetention, .deleteTopic, .listTopics, .readCluster, .moveLeadership,
             .changeMembers, .cancelMemberChange, .readSettings, .changeSettings, .readSnapshot, .readStatus,
             .listMachines, .readMachine, .attach, .reportOfMachine, .depart, .leave, .readVersion, .checkLive,
             .checkReady, .readAccess, .changeAccess, .removeAccess,
@@ -48,11 +47,38 @@ extension Endpoints {
         }
     }
 
-    private func grantLease(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
+    func grantLease(_ request: HTTPRequest, _ parameters: QueryParameters, _ localMember: LocalMember) throws(Problem)
+        -> EndpointDecision
+    {
         try EndpointLimits.check(documentOf: request)
         let document = try JSONDocument.decodeRequest(LeaseRequest.self, from: request.body)
-        let grant = LeaseOperation.grant(ttlMilliseconds: document.ttlMilliseconds, process: try process(of: request))
+        let lock = try firstLock(of: request)
+        let grant = LeaseOperation.grant(
+            ttlMilliseconds: document.ttlMilliseconds, process: try process(of: request),
+            lock: localMember.status.featureLevel >= FirstLock.featureLevel ? lock : nil)
         return try write(.lease(grant), .coordination(.grantedLease), .root, request, parameters)
+    }
+
+    private func firstLock(of request: HTTPRequest) throws(Problem) -> FirstLock? {
+        guard let text = request.headers.first("concord-lock") else { return nil }
+        guard request.headers.count("concord-lock") == 1, text.count <= FirstLock.bytesMax,
+            let fields = URLComponent.fields(ofForm: text),
+            [["path"], ["path", "value"]].contains(fields.map(\.name).sorted()),
+            let path = fields.first(where: { $0.name == "path" })?.value
+        else {
+            throw Problem(
+                .invalidRequest,
+                "Concord-Lock must be sent once, with at most \(FirstLock.bytesMax) bytes, like path=/billing or "
+                    + "path=/billing&value=10.0.0.7")
+        }
+        guard String(validating: path, as: UTF8.self) != nil else {
+            throw Problem(.invalidPath, "the path in Concord-Lock must be UTF-8")
+        }
+        let lock = try Endpoints.key(decoded: path)
+        guard !lock.isRoot else {
+            throw Problem(.invalidPath, "the root cannot be a lock; use a path, such as /billing")
+        }
+        return FirstLock(lock, value: fields.first { $0.name == "value" }?.value)
     }
 
     private func process(of request: HTTPRequest) throws(Problem) -> [UInt8] {

@@ -19,6 +19,12 @@ extension Endpoints {
             throw Problem(.invalidRequest, "time_ms is the caller's clock, in milliseconds since 1970")
         }
         guard document.cron == nil else {
+            if let zone = document.zone, let message = localMember.zones.complaint(aboutUnknown: zone) {
+                return .submit(
+                    .read(.coordination(.schedule(lock)), .linearizable, minimum: .zero),
+                    timeoutMilliseconds: parameters.timeoutMilliseconds,
+                    PendingReply(.coordination(.unknownZone(zone, message: message)), lock, request))
+            }
             let start = try OccurrenceStart(lock, byCalendar: document, localMember)
             let reply = CoordinationReply.runStart(
                 start.timetable, callerTime: start.callerTime ?? start.excerpt.time)
@@ -115,6 +121,17 @@ extension ReplyWriter {
         write(200, document(of: record, runs: record.runs, nextCount: EndpointLimits.nextTimesCount), into: &writer)
     }
 
+    /// A zone that the job has used before is no mistake of the caller, who takes `recovering` as the advice to ask
+    /// another member.
+    func problem(withUnknownZone zone: String, of record: ScheduleRecord?, message: String) -> Problem {
+        let used = [record?.timetable, record?.ledger?.previous].compactMap { $0?.calendar?.zone }
+        guard let name = used.first(where: { $0.lowercased() == zone.lowercased() }) else {
+            return Problem(.invalidRequest, message)
+        }
+        return Problem(
+            .recovering, "at \(localMember.status.name), the time zone \(name) is missing; update its tzdata")
+    }
+
     func write(_ records: [ScheduleRecord], into writer: inout ByteWriter) {
         let schedules = records.map { document(of: $0, runs: Array($0.runs.prefix(1)), nextCount: 1) }
         write(200, ScheduleListDocument(revision: revision.rawValue, schedules: schedules), into: &writer)
@@ -136,6 +153,18 @@ extension ReplyWriter {
     }
 
     private static func text(ofName name: Int64?) -> String? { name.flatMap(OccurrenceName.init)?.description }
+}
+
+extension ZoneDatabase {
+    /// Returns the error's message if the name is well-formed, and the database works but has no such zone.
+    fileprivate func complaint(aboutUnknown name: String) -> String? {
+        do {
+            _ = try zone(name)
+            return nil
+        } catch {
+            return error.isLocal || (try? ZoneRules.checkName(name)) == nil ? nil : error.message
+        }
+    }
 }
 
 extension LocalMember {

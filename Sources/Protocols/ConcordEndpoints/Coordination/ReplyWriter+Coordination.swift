@@ -21,12 +21,18 @@ extension ReplyWriter {
         let revision = outcome.revision.rawValue
         switch reply {
         case .grantedLease:
-            let document = LeaseDocument(
-                lease: LeaseID(revision).text, ttlMilliseconds: UInt64(clamping: result.number ?? 0), revision: revision
-            )
-            write(201, document, into: &writer)
+            var document = ByteWriter(capacity: 128)
+            var isLockGranted: Bool?
+            if case .firstLock(let isGranted) = outcome.details { isLockGranted = isGranted }
+            document.writeLeaseGrant(
+                LeaseID(revision), ttlMilliseconds: UInt64(clamping: result.number ?? 0), isLockGranted: isLockGranted)
+            begin(201, into: &writer)
+            write(json: document.bytes, into: &writer)
         case .endedLease(let lease):
-            write(200, LeaseEndDocument(lease: lease.text, revision: revision), into: &writer)
+            var document = ByteWriter(capacity: 64)
+            document.writeLeaseEnd(lease, revision: revision)
+            begin(200, into: &writer)
+            write(json: document.bytes, into: &writer)
         case .lockClaim(let lease):
             let token = UInt64(clamping: result.number ?? 0)
             var document = ByteWriter(capacity: 128 + key.count)
@@ -49,7 +55,7 @@ extension ReplyWriter {
                 200, MachineChangeDocument(name: String(decoding: name, as: UTF8.self), revision: revision),
                 into: &writer)
         case .machines, .keepAlive, .lease, .leases, .lock, .locks, .guards, .service, .services, .serviceChanges,
-            .machine, .runStart, .schedule, .schedules:
+            .machine, .runStart, .unknownZone, .schedule, .schedules:
             writeMismatch(into: &writer)
         }
     }
@@ -169,6 +175,8 @@ extension ReplyWriter {
         case (.serviceChanges(let changes), .serviceChanges(let name)): write(changes, of: name, into: &writer)
         case (.lock(let view), .lock): write(200, LockDocument(view), into: &writer)
         case (.schedule(let record), .schedule): write(record, key: key, into: &writer)
+        case (.schedule(let record), .unknownZone(let zone, let message)):
+            write(problem(withUnknownZone: zone, of: record, message: message), into: &writer)
         case (.schedules(let records), .schedules): write(records, into: &writer)
         case (.machines(let machines), .machines):
             write(200, MachineListDocument(machines, revision: revision.rawValue), into: &writer)

@@ -44,10 +44,11 @@ extension LogDump {
 
     static func write(_ operation: LeaseOperation, into writer: inout ByteWriter) {
         switch operation {
-        case .grant(let ttlMilliseconds, let process):
+        case .grant(let ttlMilliseconds, let process, let lock):
             begin("grant_lease", into: &writer)
             writeNumber("ttl_ms", ttlMilliseconds, into: &writer)
             if !process.isEmpty { writeText("process", process, into: &writer) }
+            if let lock { writeText("lock", lock.path.bytes, into: &writer) }
         case .evict(let lease, let ttlMilliseconds):
             begin("evict_lease", into: &writer)
             write(lease, into: &writer)

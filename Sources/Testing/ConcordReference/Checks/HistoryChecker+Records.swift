@@ -169,7 +169,12 @@ extension APIRequest {
     fileprivate func auditDetails(given response: APIResponse) -> [String]? {
         switch route {
         case "DELETE /v1/kv/{path}": return flag("recursive") ? ["recursive"] : []
-        case "PUT /v1/kv/{path}", "POST /v1/leases", "POST /v1/topics/{name}": return []
+        case "POST /v1/leases":
+            guard let lock = firstLock else { return [] }
+            // A reply without either may come from a member that has left the lock out.
+            let wasTried = response.document?["token"] != nil || response.document?["lock_held"] != nil
+            return wasTried ? ["asks for the lock \(lock.path)"] : nil
+        case "PUT /v1/kv/{path}", "POST /v1/topics/{name}": return []
         case "POST /v1/import":
             if let revision = body["min_revision"]?.number { return ["raise the revision to \(revision)"] }
             let verb = body["overwrite"]?.isTrue == true ? "overwrite" : "import"

@@ -8,6 +8,7 @@ extension RequestGenerator {
             ? ["600ms", "1s", "1s", "1s", "3s"] : ["100ms", "300ms", "600ms", "1s", "1s", "2s", "2s", "24h"]
         request.document = ["ttl": pick(ttls)]
         request.add(header: "Concord-Process", maybe(30, pick(["host=db1&pid=42", "user=root&program=backup.sh"])))
+        request.add(header: "Concord-Lock", maybe(25, "path=\(lockPath())\(pick(["", "", "&value=", "&value=v"]))"))
         return request
     }
 

@@ -231,8 +231,13 @@ package final class RequestGenerator {
             known.nodes[path] = document
             if request["sequential"] != nil { known.paths.append(path) }
         }
-        if request.route == "POST /v1/leases" { known.leases += [document["lease"]?.string ?? ""] }
-        if let token = document["token"]?.number {
+        if request.route == "POST /v1/leases" {
+            let lease = document["lease"]?.string ?? ""
+            known.leases.append(lease)
+            if let token = document["token"]?.number, let lock = request.firstLock {
+                known.tokens.append((ShownToken(lock: lock.path, token: token), lease))
+            }
+        } else if let token = document["token"]?.number {
             known.tokens.append((ShownToken(lock: request.path, token: token), request.claimingLease.leaseText))
         }
         if request.names.count == 2, let lease = document["lease"]?.string {

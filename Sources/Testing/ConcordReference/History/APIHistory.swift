@@ -123,6 +123,8 @@ package struct LoggedCommand {
     package var issuedToken: String?
     /// Whether the product did not know its idempotency key or its client.
     package var lacksRetryRecord = false
+    /// Whether the member has passed a lease's `Concord-Lock` on, as it does once it knows of feature level 7.
+    package var hasFirstLock = false
     /// The feature level at which it is applied.
     package var featureLevel = Int.max
     /// In a run with guests, all leases whose expiry by this command takes a revision.

@@ -28,9 +28,12 @@ extension ClusterModel {
             let process = fields.map {
                 JSON.object($0.reduce(into: [:]) { $0[$1[0]] = Int($1[1])?.json ?? $1[1].json })
             }
+            let firstLock = takeFirstLock(of: request)
             try grant(
                 Lease(ttlMilliseconds: ttl, revision: nextRevision, owner: caller(of: request)?.id, process: process))
-            return ModelReply(201, try renewal(of: revision))
+            var reply = ModelReply(201, try renewal(of: revision))
+            reply.stored = reply.document
+            return reply.adding(firstLock)
         case "GET /v1/leases":
             let all = leases.filter { $0.key > request["next"]?.lease ?? 0 }.sorted { $0.key < $1.key }
             let (page, hasMore) = all.page(limit: request.number("limit"))
@@ -125,6 +128,12 @@ extension ClusterModel {
 }
 
 extension APIRequest {
+    /// The lock that a grant names in `Concord-Lock`.
+    var firstLock: (path: String, value: [UInt8]?)? {
+        let values = header("Concord-Lock")?.split(separator: "&").map { $0.drop { $0 != "=" }.dropFirst() }
+        return values.map { (String($0[0]), $0.dropFirst().first.map { Array($0.utf8) }) }
+    }
+
     /// The leases that a keep-alive names.
     var renewedLeases: [Int] {
         guard template.hasSuffix("/keepalive"), defect == nil else { return [] }

@@ -89,6 +89,19 @@ extension ClusterModel {
         return settlement(of: request)
     }
 
+    /// Gives the lock in `Concord-Lock` to the lease that is about to be granted. Returns what that adds to the reply.
+    mutating func takeFirstLock(of request: APIRequest) -> JSON {
+        guard command?.hasFirstLock == true, let (path, value) = request.firstLock else { return [:] }
+        let claim = Locks.Claim(lease: nextRevision, value: value)
+        guard allows(caller(of: request), "locks", "write", path), (try? checkSize(of: path, claim.value)) != nil else {
+            return [:]
+        }
+        guard locks.held[path] == nil else { return ["lock_held": true] }
+        locks.held[path] = Locks.Lock(holder: claim, token: nextRevision, grantedAt: wallMilliseconds, revision: 0)
+        noteChange(ofLock: path)
+        return ["token": nextRevision]
+    }
+
     /// Returns what this state means for a lock request whose claim has been made.
     func settlement(of request: APIRequest) -> ModelReply {
         let (lease, lock) = (request.claimingLease, locks.held[request.path])

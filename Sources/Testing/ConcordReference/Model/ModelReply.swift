@@ -17,6 +17,9 @@ struct ModelReply: Error {
     var revision: Int?
     /// The document that may be sent instead once the revision has left the history.
     var omitted: JSON?
+    /// The document without what a stored outcome lacks. A replay has it, and so may a member that has installed a
+    /// snapshot instead of applying the command.
+    var stored: JSON?
     /// Statuses that depend on more than the log, and are therefore right too.
     var otherStatuses: [Int] = []
     var isReplayed = false
@@ -76,7 +79,7 @@ struct ModelReply: Error {
         case .document(let pattern):
             let type = status < 400 ? "application/json" : "application/problem+json"
             return response.headers["content-type"] == type && response.body.last == 0x0A
-                && response.document.map(pattern.matches) == true
+                && [pattern, stored ?? pattern].contains { response.document.map($0.matches) == true }
         case .lines(let patterns):
             return JSON.array(patterns).matches(
                 .array(response.body.split(separator: 0x0A).map { JSON(parsing: $0) ?? .null }))

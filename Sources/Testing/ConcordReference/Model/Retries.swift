@@ -38,6 +38,7 @@ struct Retries {
             guard operation == self.operation else { return Retries.refusal("idempotency_conflict", model) }
             var reply = reply
             reply.isReplayed = true
+            if let stored = reply.stored { reply.body = .document(stored) }
             return reply
         }
     }

@@ -60,6 +60,12 @@ struct CallLabels {
                 asked.secret = logged.secret
                 return asked == logged
             }
+            // A member leaves the first lock out while it knows only of a lower feature level.
+            if case .lease(.grant(let ttl, let process, .some)) = label.operation,
+                command.operation == .lease(.grant(ttlMilliseconds: ttl, process: process))
+            {
+                return true
+            }
             guard label.call.request.asksForSecret else {
                 return label.operation.unstamped == command.operation.unstamped
             }

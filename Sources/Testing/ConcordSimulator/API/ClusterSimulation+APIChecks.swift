@@ -73,6 +73,7 @@ extension ClusterSimulation {
                 action, wallMilliseconds: command.wallMilliseconds, revision: state.revision.rawValue,
                 floor: state.historyFloor.rawValue)
             logged.lacksRetryRecord = committed.lacksRetryRecord
+            if case .lease(.grant(_, _, .some)) = command.operation { logged.hasFirstLock = true }
             logged.featureLevel = Int(state.featureLevel)
             if plan.kind == .mixed { logged.expiredLeases = committed.expired.map { Int($0.rawValue) } }
             if case .lock(.schedule(.start(let start))) = command.operation {

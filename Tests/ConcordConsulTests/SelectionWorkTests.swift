@@ -56,6 +56,25 @@ import Testing
         #expect(consul.fetch(read).status == statusWithoutWorker)
     }
 
+    @Test func `a large read ends although its subject changes while the worker has it`() {
+        var settings = ConsulSettings()
+        settings.inlineBytes = 1000
+        let consul = ConsulHarness(settings)
+        for number in 0..<20 { consul.fetch("PUT /v1/kv/app/\(number)", "value") }
+        consul.holdsJobs = true
+        let reader = consul.dialHTTP()
+        reader.send("GET /v1/kv/app?recurse ")
+        consul.pass(30)
+        consul.fetch("PUT /v1/kv/app/0", "other")
+        #expect(reader.status == 0)
+        // The worker finishes one job, and no other.
+        consul.holdsJobs = false
+        consul.step()
+        consul.holdsJobs = true
+        consul.pass(30)
+        #expect(reader.status == 200 && reader.body.contains("app/19"))
+    }
+
     /// No estimate had foreseen that a reply repeats these.
     @Test(arguments: ["health/service/web", "catalog/service/web", "health/service/web?node-meta=k0:v"])
     func `the metadata of a node counts for each of its instances`(target: String) {

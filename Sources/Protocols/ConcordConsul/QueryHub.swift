@@ -52,7 +52,7 @@ final class QueryHub {
         var isQueued = false
         /// The calls that have passed their read barrier, and are to be answered or blocked.
         var pending: ArraySlice<ConsulCall> = []
-        /// Calls with an answer from the worker, which was current after they arrived but is no more.
+        /// Calls with an answer from the worker, which was current after they arrived but may be so no more.
         var outdated: ArraySlice<(call: ConsulCall, answer: Answer)> = []
         var blocked: [ObjectIdentifier: (order: UInt64, call: ConsulCall)] = [:]
 
@@ -282,7 +282,9 @@ final class QueryHub {
             view.isRendering = false
             enqueue(view)
             guard let answer else { return }
-            guard view.version != started.version else { return keep(answer, in: view) }
+            if view.version == started.version { keep(answer, in: view) }
+            // The next scan may find the kept answer outdated. Beside a steady writer it would do so every time, so
+            // these calls must not depend on it.
             view.outdated += view.pending.prefix(started.callsCount).map { ($0, answer) }
             view.pending.removeFirst(started.callsCount)
             if view.pending.isEmpty { view.pending = [] }

@@ -46,7 +46,10 @@ package final class MachineWatch: Sendable {
 
     package func noteCaughtUp() { expectedBytes.store(0, ordering: .relaxed) }
 
-    private var memoryLimit: UInt64? { chosenMemory.map { $0 == 0 ? nil : $0 } ?? MachineMemory.limit() }
+    private var memoryLimit: UInt64? {
+        let limit = chosenMemory.map { $0 == 0 ? nil : $0 } ?? MachineMemory.limit()
+        return limit.map { min($0, MachineMemory.total ?? $0) }
+    }
 
     private func measure() -> Vitals {
         var vitals = Vitals()

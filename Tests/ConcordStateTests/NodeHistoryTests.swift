@@ -26,4 +26,37 @@ import Testing
         machine.set(.historyRevisionsMax, 2)
         #expect([read(), read(at: 4), read("/ab")] == ["6= 5=3", "none", ""])
     }
+
+    @Test func `a watcher of one node gets its events without a scan of the others`() {
+        var machine = StateMachine.withLeases
+        let others = StateMachine.scannedEventsMax + 1
+        machine.put("/a", "1")
+        for _ in 0..<others { machine.put("/b") }
+        machine.delete("/a")
+        machine.put("/a", "2")
+        for _ in 0..<10 { machine.put("/b") }
+        func read(_ path: String, after: Int = 0, limit: Int = .max) -> [Int] {
+            let (events, through) = machine.events(
+                of: .node(Key(text: path)), after: Revision(UInt64(after)), limit: limit)
+            return (events.map(\.revision) + [through]).map { Int($0.rawValue) }
+        }
+        #expect(read("/a") == [1, others + 2, others + 3, others + 13])
+        #expect(read("/a", after: 1, limit: 1) == [others + 2, others + 2])
+        #expect(read("/absent") == [others + 13])
+        #expect(read("/b", limit: 2) == [2, 3, 3])
+    }
+
+    @Test func `a watcher of one of etcd's keys passes only that key's events`() {
+        var machine = StateMachine.withLeases
+        _ = machine.apply(Command(operation: .raiseFeatureLevel(ModelLimits.featureLevel)))
+        let first = machine.etcdRevision + 1
+        for number in 0..<40 {
+            let put = EtcdPut(number % 10 == 0 ? [1] : [2], [UInt8(number)])
+            _ = machine.apply(Command(operation: .etcd(.transaction(EtcdTransaction(then: [.put(put)])))))
+        }
+        var cursor = EtcdEventCursor(machine, from: first + 1, through: first + 29, of: EtcdRange([1]))
+        var values: [ArraySlice<UInt8>?] = []
+        while cursor.revision != nil { values.append(cursor.advance()?.current.value) }
+        #expect(values == [[10], [20]])
+    }
 }

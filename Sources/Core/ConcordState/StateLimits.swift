@@ -59,6 +59,8 @@ package enum StateLimits {
     package static let stepsPerAnswerMax = 200_000
     /// The cost, in steps, of visiting a node or a directory.
     package static let stepsPerNode = 10
+    /// Finding a key costs about as much as a look at this many events.
+    static let eventsWorthALookup = 8
     /// The cost of visiting one of etcd's keys, which is not copied, and the keys that one step counts.
     package static let stepsPerEtcdKey = 3
     /// The bytes that one step compares or copies, looks at one by one, and parses as JSON with many short strings.

@@ -26,6 +26,23 @@ extension StateMachine {
         HistoryMark(events: tree.history.next, bytes: tree.history.bytesSeen, revision: revision)
     }
 
+    /// A copy that only answers reads of the current nodes. It keeps no history, messages or retry records in memory.
+    package var nodesOnly: StateMachine {
+        var copy = self
+        copy.tree.history = EventHistory()
+        copy.tree.tombstones = OrderedIndex()
+        copy.topics = TopicTable()
+        copy.idempotency = IdempotencyTables()
+        return copy
+    }
+
+    /// Whether a copy of the nodes from `mark` may be the last owner of more than so many bytes of values. While the
+    /// history reaches back to the mark, it owns every value that has been replaced since.
+    package func hasOutlived(_ mark: HistoryMark, byBytes bytes: UInt64) -> Bool {
+        // The counter wraps around if a snapshot has replaced the state, which then shares nothing with the copy.
+        mark.revision.next < historyFloor && tree.history.bytesSeen &- mark.bytes > bytes
+    }
+
     /// Returns whether the changes since `mark` take up more than half of any history limit.
     package func fillsHistory(since mark: HistoryMark) -> Bool {
         let present = historyMark
@@ -70,7 +87,7 @@ extension StateMachine {
     /// history reaches back far enough.
     ///
     /// The scan stops at the first revision boundary after `limit` events or `bytesMax` bytes of values, and before a
-    /// large revision.
+    /// large revision. For a single node, it visits only that node's events.
     package func events(
         of subject: WatchSubject, after revision: Revision, limit: Int, bytesMax: Int = .max
     ) -> ([Event], through: Revision) {
@@ -85,11 +102,16 @@ extension StateMachine {
         var found: [Change] = []
         var number = tree.history.firstNumber(after: revision.rawValue)
         var (scannedCount, last, bytes) = (0, revision.rawValue, 0)
+        var own: ArraySlice<UInt64>?
+        if case .node(let key) = subject {
+            own = tree.eventNumbers(of: key.bytes, in: number..<tree.history.next)?[...]
+        }
+        if own != nil { number = own?.popFirst() ?? tree.history.next }
         while tree.history.events.contains(number) {
             let event = tree.history.events[number]
             if event.revision != last,
                 found.count >= limit || scannedCount >= StateMachine.scannedEventsMax
-                    || bytes >= bytesMax || scannedCount > 0 && beginsLargeRevision(number)
+                    || bytes >= bytesMax || own == nil && scannedCount > 0 && beginsLargeRevision(number)
             {
                 return (found, Revision(last))
             }
@@ -98,7 +120,7 @@ extension StateMachine {
                 found.append(form(event))
                 bytes += event.after?.valueCount ?? 0
             }
-            number += 1
+            number = own == nil ? number + 1 : own?.popFirst() ?? tree.history.next
             scannedCount += 1
         }
         return (found, self.revision)

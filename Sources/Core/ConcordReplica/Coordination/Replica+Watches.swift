@@ -36,15 +36,17 @@ package struct WatchStart: Sendable {
     }
 }
 
-/// Pages through the watched nodes as of the start of the watch, using a copy-on-write copy of the state.
+/// Pages through the watched nodes as of the start of the watch, using a copy-on-write copy of the nodes.
 package struct WatchListing: Sendable {
+    package let mark: HistoryMark
     private let state: StateMachine
     private let subject: WatchSubject
     private var isBegun = false
     private var after: Key?
 
     init(_ state: StateMachine, _ subject: WatchSubject) {
-        self.state = state
+        mark = state.historyMark
+        self.state = state.nodesOnly
         self.subject = subject
     }
 

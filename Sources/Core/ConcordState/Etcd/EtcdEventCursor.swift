@@ -4,20 +4,24 @@ package import ConcordModel
 package struct EtcdEventCursor: Sendable {
     private let events: PagedQueue<RetainedEvent>
     private var numbers: Range<UInt64>
+    /// If the cursor follows one key, the numbers of its events, which take the place of `numbers`.
+    private var own: ArraySlice<UInt64>?
 
     /// The caller must check `etcdEventsStart`.
-    package init(_ state: StateMachine, from first: UInt64, through last: UInt64) {
+    /// - Parameter range: lets the cursor leave out events of other keys.
+    package init(_ state: StateMachine, from first: UInt64, through last: UInt64, of range: EtcdRange? = nil) {
         events = state.tree.history.events
         let end = state.tree.history.firstNumber(after: last)
         numbers = min(state.tree.history.firstNumber(after: max(first, 1) - 1), end)..<end
+        if let range, range.isSingle { own = state.tree.eventNumbers(of: range.lower, in: numbers)?[...] }
     }
 
     /// The revision of the next event; `nil` at the end.
-    package var revision: UInt64? { numbers.first.map { events.read($0) { $0.revision } } }
+    package var revision: UInt64? { (own == nil ? numbers.first : own?.first).map { events.read($0) { $0.revision } } }
 
     /// Passes one event, which must exist, and returns it if it concerns an etcd key.
     package mutating func advance() -> EtcdEvent? {
-        guard let number = numbers.popFirst() else { return nil }
+        guard let number = own == nil ? numbers.popFirst() : own?.popFirst() else { return nil }
         let event = events[number]
         guard event.body.isEtcd else { return nil }
         let current =

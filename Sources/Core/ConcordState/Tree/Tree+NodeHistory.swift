@@ -58,6 +58,20 @@ extension Tree {
         return page
     }
 
+    /// Returns the numbers of a key's events among `numbers`, oldest first, by following their links back from the newest.
+    /// - Returns: `nil` if a scan is the better way, because the range is short or the key has changed very often.
+    func eventNumbers(of key: [UInt8], in numbers: Range<UInt64>) -> [UInt64]? {
+        guard numbers.count > StateLimits.eventsWorthALookup else { return nil }
+        var found: [UInt64] = []
+        var number = nodes.record(key)?.lastEvent ?? tombstones.record(key)?.lastEvent ?? 0
+        for _ in 0..<StateMachine.scannedEventsMax {
+            guard number >= numbers.lowerBound, history.events.contains(number) else { return found.reversed() }
+            if number < numbers.upperBound { found.append(number) }
+            number = history.events.read(number) { $0.previousOfKey }
+        }
+        return nil
+    }
+
     /// Returns the number of a key's last event at or before `revision`.
     private func lastEvent(of key: [UInt8], at revision: UInt64, newest: UInt64, _ budget: inout StepBudget)
         throws(StepBudgetExceeded) -> UInt64

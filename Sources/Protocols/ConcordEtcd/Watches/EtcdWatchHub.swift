@@ -18,8 +18,8 @@ final class EtcdWatchHub {
         /// An event that has not reached all of its watches yet, and the last one that it has reached.
         var delivery: (event: EtcdEvent, last: EtcdWatch?)?
 
-        init(_ state: StateMachine, from first: UInt64, through last: UInt64) {
-            cursor = EtcdEventCursor(state, from: first, through: last)
+        init(_ state: StateMachine, from first: UInt64, through last: UInt64, of range: EtcdRange? = nil) {
+            cursor = EtcdEventCursor(state, from: first, through: last, of: range)
             through = last
             reached = first - 1
         }
@@ -276,7 +276,7 @@ final class EtcdWatchHub {
             guard let watch = behind.popFirst() else { return false }
             if behind.isEmpty { behind = [] }
             guard mayCatchUp(watch, state) else { return true }
-            catchUp = (watch, Scan(state, from: watch.next, through: scanned))
+            catchUp = (watch, Scan(state, from: watch.next, through: scanned, of: watch.options.range))
         }
         guard case (let watch, var scan)? = catchUp.take(), watch.stage == .behind else { return true }
         var work = 0

@@ -43,6 +43,8 @@ package final class WatchHub<Encoder: WatchEncoder> {
     private var cachedBytes = 0
     let jobs: WatchJobs<Encoder>
     var nextHolderScan: UInt64 = 0
+    /// The streams that may be sending their initial listing, and when they are next looked at.
+    var listings: (streams: [WatchStream<Encoder>], nextScan: UInt64) = ([], 0)
     /// The version of the tokens and roles against which all watches were last checked, or are being checked.
     private var accessVersion: UInt128 = 0
     /// The watchers whose rights must be checked again. They are sent nothing before that.
@@ -70,6 +72,7 @@ package final class WatchHub<Encoder: WatchEncoder> {
             let stream = WatchStream(group(of: encoder), start, of: watcher)
             if let sweep { wakeOnce(stream.group, for: sweep.changes) }
             stream.group.append(stream)
+            if start.listing != nil { listings.streams.append(stream) }
             // A subscriber needs its offset to resume, even if the stream breaks before the first message.
             if start.offset != nil { channel.append(encoder.encode(.progress(start.revision, next: start.offset))) }
             return stream
@@ -186,6 +189,7 @@ package final class WatchHub<Encoder: WatchEncoder> {
         } else if !doubted.isEmpty {
             checkDoubted(state)
         }
+        if !listings.streams.isEmpty, gateway.now >= listings.nextScan { endOutlivedListings(state) }
         for group in jobs.completed {
             for stream in group.streams { markReady(stream.watcher) }
         }
@@ -263,7 +267,7 @@ package final class WatchHub<Encoder: WatchEncoder> {
         for stream in watcher.streams { leaveGroup(stream) }
         watcher.streams = []
         count -= 1
-        if count == 0 { (ready, doubted, sweep) = ([], [], nil) }
+        if count == 0 { (ready, doubted, listings.streams, sweep) = ([], [], [], nil) }
     }
 
     /// Checks the watchers whose rights may have changed or expired, in as many turns as that takes.
@@ -303,7 +307,7 @@ package final class WatchHub<Encoder: WatchEncoder> {
         }
     }
 
-    private func end(_ stream: WatchStream<Encoder>, _ reason: WatchEnd) {
+    func end(_ stream: WatchStream<Encoder>, _ reason: WatchEnd) {
         let watcher = stream.watcher
         send(stream.group.encoder.encode(.end(reason, stream.sentRevision, next: stream.offset)), to: watcher)
         leaveGroup(stream)

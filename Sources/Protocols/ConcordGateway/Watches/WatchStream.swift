@@ -103,6 +103,11 @@ final class WatchStream<Encoder: WatchEncoder> {
         return true
     }
 
+    /// Where the history ended when the initial listing began; `nil` unless one is being sent.
+    var listingMark: HistoryMark? {
+        if case .listing(let listing) = sending { listing.rest.mark } else { nil }
+    }
+
     /// Stops an initial listing, whose copy of the state may by now be the last owner of its nodes.
     func endListing(_ gateway: Gateway) {
         guard case .listing(let listing) = sending else { return }

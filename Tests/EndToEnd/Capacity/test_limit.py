@@ -1,0 +1,42 @@
+"""A member's limit of memory is at most its machine's, and holds beside slow readers of initial listings."""
+import os
+import re
+import socket
+from pathlib import Path
+
+from launcher import Member, check, equal, until
+from operated import MEBIBYTE
+
+LIMIT = 256 * MEBIBYTE
+KEYS, VALUE_BYTES = 90, 100_000
+
+
+def a_limit_above_the_machine_counts_as_the_machine() -> None:
+    total = int(Path("/proc/meminfo").read_text().split()[1]) * 1024
+    member = Member().start("--memory", str(4 * total))
+    pattern = rb"(?m)^concord_memory_limit_bytes\S* ([1-9]\d*)$"
+    equal(int(until(lambda: re.search(pattern, member.get("/metrics")), "the limit is shown")[1]), total, "the limit")
+
+
+def slow_listings_give_way() -> None:
+    """Each reader starts when the history has turned over, so no two of them share a value."""
+    member = Member().start("--memory", str(LIMIT))
+    readers: dict[socket.socket, bytes] = {}
+    for number in range(64):
+        value = os.urandom(VALUE_BYTES)
+        for key in range(KEYS):
+            member.call("PUT", f"/v1/kv/data/{key}?parents", value)
+        for reader in readers:
+            readers[reader] += reader.recv(1 << 16)
+        if number % 8 == 7:
+            reader = socket.socket()
+            reader.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 16)
+            reader.connect(member.address)
+            reader.sendall(b"GET /v1/watch?path=/data&scope=subtree&initial HTTP/1.1\r\nHost: localhost\r\n\r\n")
+            readers[reader] = reader.recv(1 << 16)
+    peak = member.process.memory()
+    print(f"the member had {peak // MEBIBYTE} MiB")
+    check(peak < LIMIT, "the member has exceeded its limit")
+
+
+CASES = [a_limit_above_the_machine_counts_as_the_machine, slow_listings_give_way]

@@ -2,6 +2,7 @@
 
 import contextlib
 import http.server
+import itertools
 import json
 import logging
 import os
@@ -118,6 +119,9 @@ class Scripted(unittest.TestCase):
         self.seen = []
         self.scripts = {}
         self.grants = {}
+        # Members of release 0.5.0 ignore the lock that a grant names.
+        self.grants_take_locks = False
+        self._lease_numbers = itertools.count(1)
         self.endpoints = []
         for number in range(3):
             server = Server(("127.0.0.1", 0), Handler)
@@ -159,8 +163,10 @@ class Scripted(unittest.TestCase):
     def usual(self, seen):
         if seen.path == "/v1/leases":
             # As in a cluster, the id of a write decides whether it is new.
-            number = self.grants.setdefault(seen.headers["Concord-Client"], len(self.seen))
-            return Answer({"lease": f"{number:016x}", "revision": 1}, 201)
+            is_new = seen.headers["Concord-Client"] not in self.grants
+            number = self.grants.setdefault(seen.headers["Concord-Client"], next(self._lease_numbers))
+            lock = {"token": 7} if self.grants_take_locks and is_new and "Concord-Lock" in seen.headers else {}
+            return Answer({"lease": f"{number:016x}", "revision": 1, **lock}, 201)
         if seen.path == "/v1/leases/keepalive":
             return renewed(seen)
         if seen.method == "POST" and seen.path.startswith("/v1/locks/"):

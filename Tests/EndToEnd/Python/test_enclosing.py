@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import concord
 from launcher import PATIENCE
-from scripted import TTL, Answer, Scripted, suspend
+from scripted import TTL, Scripted, problem, suspend
 
 REVOCATION = "DELETE /v1/leases"
 TOKEN = '7; lock="/a"'
@@ -99,13 +99,13 @@ class Enclosing(Scripted):
         self.assertEqual(len(context.run(concord._enclosing.enclosing)), 1)
 
     def test_a_leaked_write_during_the_release_is_refused_if_that_reveals_a_loss(self):
-        def look(_):
+        def release(_):
             writes.append(threads.submit(context.run, self.client.put, "/b", "1"))
             time.sleep(0.2)
-            return Answer({"holder": None})
+            return problem(409, "stale_token")
 
         writes = []
-        self.script("GET /v1/locks", look)
+        self.script(REVOCATION, release)
         with ThreadPoolExecutor() as threads, self.assertRaises(concord.LeaseLost), self.client.lock("/a", ttl=TTL):
             context = contextvars.copy_context()
         self.assertRegex(str(writes[0].exception()), "was lost")

@@ -18,8 +18,9 @@ from launcher import PATIENCE, until
 from scripted import BROKEN, CLUSTER, SILENT, TTL, Answer, Scripted, problem, renewed, suspend
 
 GRANT, RENEWAL, CLAIM = "POST /v1/leases", "POST /v1/leases/keepalive", "POST /v1/locks"
-LOOK, REVOCATION = "GET /v1/locks", "DELETE /v1/leases"
+REVOCATION = "DELETE /v1/leases"
 HELD = problem(409, "lock_held", holder={"lease": "f" * 16, "token": 3})
+STALE = problem(409, "stale_token")
 
 
 class Holding(Scripted):
@@ -58,7 +59,9 @@ class Time(Holding):
         self.script(GRANT, then=SILENT)
         with concord.Client(self.endpoints, timeout=3) as client:
             self.assertRaises(concord.Unavailable, client.lock("/a", ttl=1).__enter__)
-        self.assertLessEqual(len(self.seen), 3)
+        self.assertLessEqual(len([it for it in self.seen if "Concord-Lock" in it.headers]), 3)
+        # The others look for the lease, under the same id, and are as far apart.
+        self.assertLessEqual(len([it for it in self.seen if "Concord-Lock" not in it.headers]), 3)
 
     def test_after_a_suspension_the_first_check_and_the_first_call_fail(self):
         for step in [lambda lock: lock.check(), lambda _: self.client.put("/a", "1"), lambda _: self.client.get("/a")]:
@@ -186,7 +189,7 @@ class Renewals(Holding):
         with self.client.lock("/a b", ttl=TTL) as lock:
             self.renew(lock)
             self.client.put("/a", "1")
-        self.assertEqual([it.headers.get("Concord-Cluster") for it in self.seen], [None] + [CLUSTER] * 5)
+        self.assertEqual([it.headers.get("Concord-Cluster") for it in self.seen], [None] + [CLUSTER] * 4)
         self.assertEqual(self.requests("PUT")[0].headers["Concord-Fencing-Token"], '7; lock="/a%20b"')
         self.assertEqual(parse_qs(self.seen[0].headers["Concord-Process"])["pid"], [str(os.getpid())])
 
@@ -223,7 +226,12 @@ class Acquiring(Holding):
             suspend(TTL)
             return BROKEN
 
-        self.script(GRANT, outage, None, outage, outage)
+        def grant(seen):
+            # The grants without a lock only clean up after the others.
+            return outage(seen) if "Concord-Lock" in seen.headers and next(outages, False) else None
+
+        outages = iter([True, False, True, True])
+        self.script(GRANT, then=grant)
         self.script(CLAIM, outage)
         self.assertRaises(concord.Unavailable, self.client.lock("/a", ttl=TTL).__enter__)
         with self.client.lock("/a", ttl=TTL) as lock:
@@ -246,21 +254,36 @@ class Finishing(Holding):
             self.assertEqual(self.requests("DELETE"), [])
         self.arrived(REVOCATION)
 
-    def test_the_release_reveals_a_lock_that_was_taken_away(self):
-        self.script(LOOK, BROKEN, Answer({"holder": {"lease": "", "token": 12}}))
+    def test_the_release_reveals_a_lock_that_was_taken_away_even_after_a_lost_answer(self):
+        self.script(REVOCATION, BROKEN, STALE)
         with self.losing("somebody else has released"):
             pass
-        self.arrived(REVOCATION)
+        sent = self.arrived(REVOCATION, 3)
+        self.assertEqual([it.headers.get("Concord-Fencing-Token") for it in sent], ['7; lock="/a"'] * 2 + [None])
+        self.assertEqual([it.headers["Concord-Client"] == sent[0].headers["Concord-Client"] for it in sent], [1, 1, 0])
+
+    def test_the_release_reveals_a_rebuilt_cluster_even_after_a_lost_answer(self):
+        self.script(REVOCATION, BROKEN, problem(409, "other_cluster"))
+        with self.losing("other_cluster"):
+            pass
+
+    def test_a_release_under_a_new_id_or_none_does_not_take_its_own_success_for_a_loss(self):
+        full = problem(429, "overloaded", detail="the table of clients and idempotency keys is full")
+        for answers in [(full, BROKEN, STALE), (lambda _: suspend(31) or BROKEN, STALE)]:
+            self.seen.clear()
+            self.script(REVOCATION, *answers)
+            with self.client.lock("/a", ttl=TTL):
+                pass
+            self.arrived(REVOCATION, len(answers) + 1)
 
     def test_an_unanswered_release_is_no_error(self):
-        self.script(LOOK, then=SILENT)
+        self.script(REVOCATION, then=SILENT)
         with self.client.lock("/a", ttl=TTL):
             pass
         self.arrived(REVOCATION)
 
     def test_a_release_in_an_outage_is_logged_and_outlasts_the_timeout_of_a_call(self):
-        self.script(REVOCATION, *[lambda _: suspend(31) or BROKEN] * 2, SILENT)
-        self.script(LOOK, then=SILENT)
+        self.script(REVOCATION, *[lambda _: suspend(31) or BROKEN] * 2, then=SILENT)
         with self.assertLogs("concord", "WARNING") as logs:
             with self.client.lock("/a", ttl=TTL):
                 pass
@@ -295,7 +318,7 @@ class Finishing(Holding):
         terms = []
         self.assertEqual(self.client.lead("/a", work, ttl=TTL), 2)
         self.assertRaisesRegex(concord.LeaseLost, "another", self.client.lead, "/a", fail, ttl=TTL)
-        self.script(LOOK, Answer({"holder": None}))
+        self.script(REVOCATION, then=STALE)
         self.assertRaises(concord.LeaseLost, self.client.lead, "/a", work, ttl=TTL)
         self.assertEqual(len(set(terms)), 3)
 

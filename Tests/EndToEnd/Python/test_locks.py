@@ -150,6 +150,25 @@ class Locks(Real):
                 self.assertIsInstance(waiter.exception(PATIENCE), concord.LockTimeout)
             until(lambda: not self.waiting(), "the queue is empty")
 
+    def test_a_value_arrives_unchanged_whether_or_not_it_fits_into_the_grant(self):
+        longest = 4096 - len(f"path=%2F{self.name}&value=")
+        for value in [None, b"", bytes(range(256)), b"x" * longest, b"x" * (longest + 1)]:
+            with self.client.lock(self.path, value=value, ttl=60):
+                self.assertEqual(self.client.holder(self.path).value, value)
+
+    @asynchronous
+    async def test_callers_that_are_cancelled_at_any_moment_leave_no_lock(self):
+        async def hold():
+            async with self.tasks.lock(self.path, ttl=600):
+                pass
+
+        for step in range(50):
+            task = asyncio.create_task(hold())
+            await asyncio.sleep(step / 10_000)
+            task.cancel()
+            await asyncio.wait([task])
+            await asyncio.wait_for(hold(), PATIENCE)
+
     def test_a_guard_takes_only_the_current_token(self):
         with self.client.lock(self.path, ttl=60) as former, ThreadPoolExecutor() as threads:
             self.client.guard(self.path, self.path)

@@ -42,6 +42,10 @@ def interrupted(work, handler, step):
 
 
 class Signals(Scripted):
+    def setUp(self):
+        super().setUp()
+        self.grants_take_locks = True
+
     def hold(self):
         with self.client.lock("/a", ttl=TTL) as lock:
             lock.wait_lost(0.001)
@@ -56,19 +60,16 @@ class Signals(Scripted):
         def ring():
             raise Alarm
 
-        def leases(start, name):
-            return {name(it) for it in self.requests(start)}
+        def unrevoked():
+            granted = {f"/v1/leases/{number:016x}" for number in list(self.grants.values())}
+            return granted - {it.path for it in self.requests("DELETE")}
 
         # Python only prints an exception that interrupts a finalizer.
         with warnings.catch_warnings(), mock.patch("sys.unraisablehook"):
             warnings.filterwarnings("ignore", "coroutine .* was never awaited")
             self.at_every_step(ring)
         self.hold()
-        until(
-            lambda: leases("POST /v1/locks/", lambda it: it.body["lease"])
-            <= leases("DELETE /v1/leases/", lambda it: it.path.rpartition("/")[2]),
-            "every lease that asked for the lock is revoked",
-        )
+        until(lambda: not unrevoked(), "every lease is revoked")
 
     def test_a_handler_can_call_the_library(self):
         def call():

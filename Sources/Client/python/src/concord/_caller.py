@@ -6,7 +6,6 @@ import dataclasses
 import weakref
 from collections.abc import Callable, Coroutine, Iterable
 from typing import Any, TypeVar
-from urllib.parse import quote
 
 from ._cluster import Cluster, Reply, Request
 from ._enclosing import enclosing, is_detached
@@ -17,7 +16,7 @@ from ._leases import KeptLease, Tenure, while_alive
 from ._runtime import Runtime, runtime
 from ._settings import Settings
 from ._subscriptions import Multiplexer
-from ._values import Fence, checked_path
+from ._values import Fence, fence_header
 
 T = TypeVar("T")
 Fences = HeldLock | Fence | Iterable[HeldLock | Fence]
@@ -175,8 +174,7 @@ class Caller:
         if inherited := [it for it in self._inherited if it.lock not in named]:
             fences += inherited
             request = dataclasses.replace(request, cluster=self.core.settings.inherited_cluster)
-        tokens = ", ".join(f'{int(it.token)}; lock="{quote(checked_path(it.lock))}"' for it in dict.fromkeys(fences))
-        headers = {**request.headers, "Concord-Fencing-Token": tokens}
+        headers = {**request.headers, **fence_header(fences)}
         done: asyncio.Future[None] = asyncio.Future()
         for lease in self.leases:
             lease.writes.add(done)

@@ -51,6 +51,8 @@ class Request:
     """A renewal has a connection of its own, and only a member's refusal of the lease ends its attempts."""
     waits: bool = False
     """Whether the member holds the request until something happens."""
+    on_doubt: Callable[[str], object] | None = None
+    """Takes over the `Concord-Client` of a write that fails or is cancelled while its outcome is unknown."""
 
     @functools.cached_property
     def encoded(self) -> tuple[str, bytes]:
@@ -89,6 +91,10 @@ class _Writer:
     id: str = field(default_factory=lambda: os.urandom(16).hex())
     sequence: int = 0
     used_at: float = 0
+
+    @property
+    def header(self) -> str:
+        return f"{self.id}; seq={self.sequence}; done={self.sequence - 1}"
 
 
 class Cluster:
@@ -133,7 +139,7 @@ class Cluster:
             self, request, parse, timeout, min(max(patience, limits.PATIENCE_MIN), limits.PATIENCE_MAX, timeout / 3)
         )
         try:
-            async with asyncio.timeout(timeout):
+            async with asyncio.timeout(timeout if self._calls.locked() else None):
                 await self._calls.acquire()
         except TimeoutError:
             raise Unavailable("timeout", f"{limits.CALLS_MAX} earlier calls are still unanswered") from None
@@ -254,14 +260,25 @@ class _Call(Generic[T]):
                 elif self._goes_without_id(error):
                     self._writer = None
                 else:
+                    if not is_settled:
+                        self._hand_over_writer()
                     self._return_writer(is_known=is_settled)
                     raise
+            except asyncio.CancelledError:
+                self._hand_over_writer()
+                raise
             else:
                 self._return_writer(is_known=True)
                 return result
 
     def _goes_without_id(self, error: ConcordError) -> bool:
         return self._request.is_release and self._writer is not None and _FULL_RETRY_TABLE in error.detail
+
+    def _hand_over_writer(self) -> None:
+        """A later write of the same id would make the cluster forget this one's outcome."""
+        if self._writer and self._doubts and self._request.on_doubt:
+            self._request.on_doubt(self._writer.header)
+            self._writer = None
 
     def _return_writer(self, *, is_known: bool) -> None:
         """The cluster refuses later writes of an id unless it has seen the first."""
@@ -322,7 +339,7 @@ class _Call(Generic[T]):
         pool, address = cluster.member(turn)
         left = self._deadline - now()
         timeout = min(max(left - limits.REPLY_GRACE, left / 2), limits.ATTEMPT_MAX)
-        identity = f"{writer.id}; seq={writer.sequence}; done={writer.sequence - 1}" if writer else ""
+        identity = writer.header if writer else ""
         connection = None
         try:
             async with asyncio.timeout(None if request.waits else limits.ATTEMPT_MAX + limits.REPLY_GRACE):

@@ -13,6 +13,7 @@ from ._settings import TLS, Endpoint
 from ._threads import original, start_thread
 
 _STATUS = re.compile(rb"HTTP/1\.([01]) (\d{3})(?: .*)?")
+_HEAD_END = re.compile(rb"(?m)^\r?\n")
 _LENGTH = re.compile(r"[0-9]{1,15}")
 _CHUNK = re.compile(rb"([0-9a-fA-F]{1,15}) *(?:;.*)?")
 
@@ -104,13 +105,12 @@ class Connection(asyncio.Protocol):
         if not (first := _STATUS.fullmatch(await self._line())):
             raise ConnectionError("the response is not HTTP; check the scheme and the port")
         self.status = int(first[2])
-        self.headers = {}
-        size = 0
-        while line := await self._line():
-            if (size := size + len(line)) > limits.HEAD_BYTES_MAX:
+        while not (end := _HEAD_END.search(self._buffer, 0, limits.HEAD_BYTES_MAX)):
+            if len(self._buffer) >= limits.HEAD_BYTES_MAX:
                 raise ConnectionError("the response's headers are too large")
-            name, _, value = line.decode("latin-1").partition(":")
-            self.headers[name.lower()] = value.strip()
+            await self._receive()
+        fields = (line.partition(":") for line in self._take(end.end()).decode("latin-1").split("\n")[:-2])
+        self.headers = {name.lower(): value.strip() for name, _, value in fields}
         self._is_persistent = first[1] == b"1" and "close" not in self.headers.get("connection", "").lower()
 
     async def _line(self) -> bytes:

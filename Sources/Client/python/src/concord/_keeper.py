@@ -1,6 +1,7 @@
 """Gets leases and keeps them alive (docs/reference/lock-holders.md)."""
 
 import asyncio
+import contextlib
 import functools
 import getpass
 import math
@@ -14,9 +15,9 @@ from urllib.parse import quote, urlencode
 from . import _limits as limits
 from ._cluster import Cluster, Reply, Request
 from ._errors import ConcordError, Unavailable, closed
-from ._leases import RELEASED, KeptLease, token_of
+from ._leases import RELEASED, KeptLease, insist
 from ._runtime import now
-from ._values import Fence, milliseconds, take, url
+from ._values import Fence, holder_of, milliseconds, take, url
 
 # Only the runtime's thread uses this.
 keepers: "weakref.WeakSet[Keeper]" = weakref.WeakSet()
@@ -31,15 +32,16 @@ class Keeper:
         self._timer: asyncio.TimerHandle | None = None
         # When the next renewal or cutoff is due.
         self._due = math.inf
+        # The unanswered grants whose leases are being looked for.
+        self._orphans_count = 0
         # Looking the user up can block, so it happens here, on the program's thread.
         self._headers = {"Concord-Process": _process()}
 
-    async def grant(self, ttl: float, timeout: float = math.inf) -> KeptLease:
-        body = {"ttl": milliseconds(ttl)}
-        request = Request("POST", "/v1/leases", body=body, headers=self._headers, is_write=True)
+    async def grant(self, ttl: float, timeout: float = math.inf, lock: str = "") -> KeptLease:
+        """`lock` is the header `Concord-Lock`, with which the lease takes that lock if it is free."""
         deadline = now() + min(timeout, self.cluster.settings.timeout)
         while True:
-            lease = await self._grant_once(request, ttl, deadline)
+            lease = await self._grant_once(ttl, deadline, lock if self._orphans_count < limits.ORPHANS_MAX else "")
             if self.cluster.settings.is_closed:
                 lease.abandon()
                 raise closed()
@@ -50,22 +52,50 @@ class Keeper:
                 lease.listeners.add(functools.partial(self._leases.discard, lease))
                 self._look_at(lease.sent + ttl / 3)
                 return lease
-            # This one owns nothing and soon expires. Revoking it would only add to the work of a slow cluster.
+            # A lease that owns nothing is left to expire, since revoking it would add to the work of a slow cluster.
+            if lock and not lease.found_lock_held:
+                # The cluster may only just have started to count, so the end of the process must wait for this.
+                lease.sent = now()
+                lease.abandon()
             if now() >= deadline:
                 raise Unavailable("timeout", "the cluster took more than half of the TTL to grant a lease")
 
-    async def _grant_once(self, request: Request, ttl: float, deadline: float) -> KeptLease:
+    async def _grant_once(self, ttl: float, deadline: float, lock: str) -> KeptLease:
         if self.cluster.settings.is_closed:
             raise closed()
+        runtime = self.cluster.runtime
+
+        def on_doubt(writer: str) -> None:
+            self._orphans_count += 1
+            runtime.spawn(self._revoke_orphan(ttl, writer), is_owed=True)
+
+        body, headers = {"ttl": milliseconds(ttl)}, {**self._headers, "Concord-Lock": lock}
+        request = Request(
+            "POST", "/v1/leases", body=body, headers=headers, is_write=True, on_doubt=on_doubt if lock else None
+        )
         sent = now()
+        parse = functools.partial(KeptLease, self.cluster, ttl, sent)
         try:
-            return await self.cluster.send(
-                request, lambda it: KeptLease(self.cluster, ttl, sent, it), timeout=deadline - sent, patience=ttl / 10
-            )
+            with runtime.owing() if lock else contextlib.nullcontext():
+                return await self.cluster.send(request, parse, timeout=deadline - sent, patience=ttl / 10)
         except ConcordError as error:
-            # A lease that nobody knows of owns nothing.
+            # A lease that nobody knows of owns nothing, or is being revoked.
             error.outcome_unknown = False
             raise
+
+    async def _revoke_orphan(self, ttl: float, writer: str) -> None:
+        """Ends the lease of an unanswered grant that may have taken a lock.
+
+        A plain grant under the same id replays that lease, or gets a new one and so voids the attempts in flight.
+        """
+        headers = {**self._headers, "Concord-Client": writer}
+        request = Request("POST", "/v1/leases", body={"ttl": milliseconds(ttl)}, headers=headers)
+        try:
+            lease = await insist(self.cluster, request, lambda it: KeptLease(self.cluster, ttl, now(), it), ttl)
+        finally:
+            self._orphans_count -= 1
+        if isinstance(lease, KeptLease):
+            await lease.revoke()
 
     async def renew_now(self, cluster: str | None, id: str) -> None:
         """Lets the holder of that lease learn of its end without waiting for the next renewal."""
@@ -144,7 +174,7 @@ class Keeper:
     async def _confirm(self, lease: KeptLease, lock: Fence, sent: float, revision: int) -> None:
         """Something that the lease owns has changed, so the renewal counts only if the lock is still held."""
         request = Request("GET", url("locks", lock.lock), cluster=lease.cluster_id, is_renewal=True)
-        tokens = await self._ask([lease], request, lambda reply: [token_of(reply)])
+        tokens = await self._ask([lease], request, lambda reply: [_token_of(reply)])
         if tokens == [lock.token]:
             lease.confirmed = revision
             lease.renew(sent, revision)
@@ -172,6 +202,11 @@ class Keeper:
     def _rest(self, lease: KeptLease) -> None:
         lease.is_renewing = False
         self._look_at(lease.sent + lease.ttl / 3)
+
+
+def _token_of(lock: Reply) -> int:
+    holder = holder_of(lock.document)
+    return holder.token if holder else 0
 
 
 def _process() -> str:

@@ -5,12 +5,15 @@ import asyncio
 import contextlib
 import logging
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from typing import TypeVar
 
 from . import _limits as limits
 from ._cluster import Cluster, Reply, Request
-from ._errors import ConcordError, LeaseLost, Unavailable, is_turned_away
+from ._errors import AccessDenied, ConcordError, Fenced, LeaseLost, Unavailable, is_turned_away
 from ._runtime import now
-from ._values import Fence, holder_of, take, url
+from ._values import Fence, fence_header, take
+
+T = TypeVar("T")
 
 _ENDED = "its block has ended"
 RELEASED = "somebody else has released it"
@@ -65,6 +68,9 @@ class KeptLease(Tenure):
         self.is_renewing = False
         # The revision of the last change to anything that the lease owns.
         self.revision = take(grant.document, "revision", int)
+        # What the grant says about the lock that it was to take. It may say nothing, though the lease holds the lock.
+        self.granted_token = take(grant.document, "token", int) if "token" in grant.document else None
+        self.found_lock_held = grant.document.get("lock_held") is True
         self.changed = asyncio.Event()
         # The lock that the block depends on, and the revision up to which it is known to be held.
         self.lock: Fence | None = None
@@ -157,55 +163,58 @@ class KeptLease(Tenure):
             self.abandon()
 
     async def _give_up(self) -> None:
-        """Looks whether the lock was taken away since the last renewal.
+        """The revocation releases the lock in the same revision as the lease's keys, which the next holder may need.
 
-        The revocation then releases it, in the same revision as the lease's keys, which the next holder may need.
+        Its token makes the cluster refuse it if the lock was taken away since the last renewal.
         """
-        cause = None
-        try:
-            if self.lock:
-                request = Request("GET", url("locks", self.lock.lock), cluster=self.cluster_id)
-                if await self.cluster.send(request, token_of, patience=self.patience) != self.lock.token:
-                    cause = RELEASED
-        except ConcordError as error:
-            cause = error.detail if isinstance(error, LeaseLost) else None
-        if not cause:
-            refusal = await asyncio.shield(self.revoke())
-            is_gone = isinstance(refusal, LeaseLost) and not refusal.outcome_unknown
-            cause = "it was revoked, or has expired" if is_gone else None
+        refusal = await asyncio.shield(self.revoke(self.lock))
+        if not refusal or (refusal.outcome_unknown and refusal.code != "other_cluster"):
+            return
         # After the cutoff, the lease may simply have expired since the block ended.
-        if cause and now() < self.cutoff:
+        if isinstance(refusal, Fenced | LeaseLost) and now() < self.cutoff:
             self._was_taken_away = True
-            raise self.error(cause)
+            raise self.error(RELEASED if isinstance(refusal, Fenced) else refusal.detail)
 
     def abandon(self) -> None:
         self.revoke()
         self.ended.set()
 
-    def revoke(self) -> asyncio.Task[ConcordError | None]:
+    def revoke(self, fence: Fence | None = None) -> asyncio.Task[ConcordError | None]:
         """Also voids the requests under the lease that are still on their way."""
         self.lose(_ENDED, is_news=False)
         if not self._revocation:
-            # Nobody needs to wait for the end of a lease that is about to expire.
-            is_owed = now() < self.cutoff
-            self._revocation = self.cluster.runtime.spawn(self._delete(), is_owed=is_owed)
+            self._revocation = self._start_deletion(fence)
         return self._revocation
 
-    async def _delete(self) -> ConcordError | None:
-        request = Request("DELETE", f"/v1/leases/{self.id}", cluster=self.cluster_id, is_write=True, is_release=True)
-        deadline = now() + max(self.ttl, limits.RELEASE_WAIT)
-        is_in_doubt = False
-        while True:
-            try:
-                await self.cluster.send(request, lambda _: None, timeout=deadline - now(), patience=self.patience)
-                return None
-            except ConcordError as error:
-                is_in_doubt = error.outcome_unknown = is_in_doubt or error.outcome_unknown
-                may_pass = isinstance(error, Unavailable) or is_turned_away(error)
-                if not may_pass or now() + limits.BACKOFF_MAX >= deadline or self.cluster.settings.is_closed:
-                    return error
-                if not isinstance(error, Unavailable):
-                    await asyncio.sleep(limits.BACKOFF_MAX)
+    def _start_deletion(self, fence: Fence | None) -> asyncio.Task[ConcordError | None]:
+        # Nobody needs to wait for the end of a lease that is about to expire.
+        return self.cluster.runtime.spawn(self._delete(fence), is_owed=now() < self.cutoff)
+
+    async def _delete(self, fence: Fence | None) -> ConcordError | None:
+        headers = fence_header([fence]) if fence else {}
+        request = Request(
+            "DELETE", f"/v1/leases/{self.id}", headers=headers, cluster=self.cluster_id, is_write=True, is_release=True
+        )
+        refusal = await insist(self.cluster, request, lambda _: None, self.ttl)
+        if fence and isinstance(refusal, Fenced | AccessDenied):
+            self._start_deletion(None)
+        return refusal
+
+
+async def insist(cluster: Cluster, request: Request, parse: Callable[[Reply], T], ttl: float) -> T | ConcordError:
+    """Repeats a request that cleans up after a lease, until it has a final answer or the TTL is over."""
+    deadline = now() + max(ttl, limits.RELEASE_WAIT)
+    is_in_doubt = False
+    while True:
+        try:
+            return await cluster.send(request, parse, timeout=deadline - now(), patience=ttl / 10)
+        except ConcordError as error:
+            is_in_doubt = error.outcome_unknown = is_in_doubt or error.outcome_unknown
+            may_pass = isinstance(error, Unavailable) or is_turned_away(error)
+            if not may_pass or now() + limits.BACKOFF_MAX >= deadline or cluster.settings.is_closed:
+                return error
+            if not isinstance(error, Unavailable):
+                await asyncio.sleep(limits.BACKOFF_MAX)
 
 
 @contextlib.asynccontextmanager
@@ -233,8 +242,3 @@ async def while_alive(
     finally:
         for lease in leases:
             lease.listeners.discard(interrupt)
-
-
-def token_of(lock: Reply) -> int:
-    holder = holder_of(lock.document)
-    return holder.token if holder else 0

@@ -48,6 +48,10 @@ KEEPER_TICK = 0.25
 RELEASE_WAIT = 3.0
 # How long `close` and the end of the process wait for revocations and log handlers.
 EXIT_WAIT = 2.0
+# Members take no longer `Concord-Lock`.
+LOCK_HEADER_BYTES_MAX = 4096
+# With this many unanswered grants to clean up after, further ones take no lock, so an outage cannot pile them up.
+ORPHANS_MAX = 16
 # A waiting lock request asks for the first time and is repeated after the second, in case its connection has died.
 LOCK_WAIT = 60.0
 LOCK_REPEAT = 20.0

@@ -4,6 +4,7 @@ import asyncio
 import math
 from collections.abc import Awaitable, Callable
 from typing import TypeVar
+from urllib.parse import quote
 
 from . import _limits as limits
 from ._caller import Caller
@@ -12,7 +13,7 @@ from ._errors import ConcordError, LeaseLost, LockTimeout, Unavailable
 from ._handles import Lease
 from ._leases import KeptLease, while_alive
 from ._runtime import now
-from ._values import Duration, Holder, Value, holder_of, milliseconds, seconds, take, url, value_fields
+from ._values import Duration, Holder, Value, encoded, holder_of, milliseconds, seconds, take, url, value_fields
 
 T = TypeVar("T")
 
@@ -70,20 +71,24 @@ class Contender:
 
     async def acquire(self, value: Value) -> KeptLease:
         async def attempt(kept: KeptLease) -> KeptLease:
-            token = await self.claim(kept, value, self.deadline)
+            token = kept.granted_token or await self.claim(kept, value, self.deadline)
+            self.was_admitted = True
             if token is None:
                 raise LockTimeout("lock_timeout", f"somebody else holds {self._path}")
             kept.hold(self._path, token)
             return kept
 
-        return await self.run(attempt)
+        header = f"path={quote(self._path, safe='')}"
+        if value is not None:
+            header += f"&value={quote(encoded(value)[: limits.LOCK_HEADER_BYTES_MAX], safe='')}"
+        return await self.run(attempt, header if len(header) <= limits.LOCK_HEADER_BYTES_MAX else "")
 
-    async def run(self, attempt: Callable[[KeptLease], Awaitable[T]]) -> T:
+    async def run(self, attempt: Callable[[KeptLease], Awaitable[T]], lock_header: str = "") -> T:
         has_reached_cluster = False
         async with self._caller.until_lost():
             while True:
                 try:
-                    kept = await self._caller.session.keeper.grant(self._ttl, self._timeout(self.deadline))
+                    kept = await self._caller.session.keeper.grant(self._ttl, self._timeout(self.deadline), lock_header)
                 except Unavailable:
                     # Wrong endpoints must not look like a lock that is never free.
                     if now() >= self.deadline or (self.deadline == math.inf and not has_reached_cluster):
@@ -120,10 +125,13 @@ class Contender:
         """
         # The first request does not wait, so a free lock needs no connection of its own and avoids a frozen member.
         wait = 0.0
+        if kept.found_lock_held:
+            self.was_admitted = True
+            if (wait := min(deadline - now(), limits.LOCK_WAIT)) <= 0:
+                return None
         while True:
             try:
                 if (token := await self._ask(kept, value, wait, deadline)) is not None:
-                    self.was_admitted = True
                     return token
             except LockTimeout:
                 self.was_admitted = True

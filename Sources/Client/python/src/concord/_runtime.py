@@ -10,7 +10,7 @@ import queue
 import selectors
 import sys
 import time
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Iterator
 from typing import Any, Generic, TypeVar
 
 from . import _limits as limits
@@ -73,8 +73,8 @@ class Runtime:
     def __init__(self) -> None:
         self.pid: int | None = os.getpid()
         self.loop = asyncio.SelectorEventLoop(_Selector())
-        self._tasks: set[asyncio.Task[Any]] = set()
-        self._owed: set[asyncio.Task[Any]] = set()
+        self._tasks: set[asyncio.Future[Any]] = set()
+        self._owed: set[asyncio.Future[Any]] = set()
         self._records: queue.SimpleQueue[logging.LogRecord | Mailbox[None]] = original("queue", "SimpleQueue")()
         self._thread = start_thread("concord", self.loop.run_forever)
         start_thread("concord-log", self._handle_records)
@@ -138,9 +138,23 @@ class Runtime:
         task.add_done_callback(tasks.discard)
         return task
 
+    @contextlib.contextmanager
+    def owing(self) -> Iterator[None]:
+        """Makes the end of the process wait briefly for a step that may leave an owed task behind."""
+        done = self.loop.create_future()
+        self._owed.add(done)
+        try:
+            yield
+        finally:
+            self._owed.discard(done)
+            done.set_result(None)
+
     async def settle(self) -> None:
-        if self._owed:
-            await asyncio.wait(self._owed, timeout=limits.EXIT_WAIT)
+        """Waits for what is owed, and then for what that has left behind."""
+        deadline = now() + limits.EXIT_WAIT
+        for _ in range(2):
+            if self._owed:
+                await asyncio.wait(self._owed, timeout=deadline - now())
 
     def log(self, level: int, message: str, *arguments: object) -> None:
         """Handlers run on a thread of their own, so that a full pipe cannot delay a renewal."""

@@ -4,10 +4,12 @@ import asyncio
 import contextlib
 import logging
 import math
+import os
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import UTC, datetime, tzinfo
+from pathlib import Path
 
 from . import _limits as limits
 from ._caller import Caller
@@ -21,8 +23,14 @@ from ._values import Document, Duration, Fence, milliseconds, seconds, take, url
 
 Zone = str | tzinfo
 
-# The jobs that a test has made due, by endpoint and path, until their run starts. Each mark is a new object.
-overdue: dict[tuple[str, str], object] = {}
+# This names the due file to a test's child processes, also to those in Go. It gets a record for each job made due.
+DUE_VARIABLE = "CONCORD_TEST_DUE_FILE"
+# The due file of each member that a test in this process has started, by its endpoint.
+due_files: dict[str, str] = {}
+
+
+def due_record(endpoint: str, path: str) -> bytes:
+    return f"{endpoint} {path}\0".encode()
 
 
 class NotDue(Exception):
@@ -84,7 +92,8 @@ class Job:
         # This caller's last run, and how many tries at it have had no recorded success.
         self._last: _Answer | None = None
         self._failures_count = 0
-        self._mark: object = None
+        # How often a test had made the job due at the last question.
+        self._due_count = 0
 
     async def start_once(self, caller: Caller) -> Started:
         """Waits for an occurrence if the call is slightly early. Raises NotDue."""
@@ -140,7 +149,7 @@ class Job:
         due = last.ends_at
         if self._fields["retry"] and self._failures_count:
             again = now() + backoff(self._failures_count, limits.RERUN_PAUSE_MIN, limits.RERUN_PAUSE_MAX)
-            if self._mark or again < last.begins_at + self._late:
+            if self._due_count or again < last.begins_at + self._late:
                 due = min(due, again)
         if due == last.ends_at and self._is_calendar:
             self._fields["after_ms"] = round(last.start.timestamp() * 1000)
@@ -159,17 +168,23 @@ class Job:
                 await asyncio.sleep(min(left, limits.KEEPER_TICK))
                 if caller.core.settings.is_closed:
                     raise closed()
-                if overdue.get(self._key(caller.cluster), self._mark) is not self._mark:
+                if self._count_due(caller.cluster) != self._due_count:
                     return
 
-    def _key(self, cluster: Cluster) -> tuple[str, str]:
-        return str(cluster.settings.endpoints[0]), self._path
+    def _count_due(self, cluster: Cluster) -> int:
+        """Opens no file outside a test."""
+        endpoint = str(cluster.settings.endpoints[0])
+        if file := due_files.get(endpoint) or os.environ.get(DUE_VARIABLE):
+            with contextlib.suppress(OSError):
+                return Path(file).read_bytes().count(due_record(endpoint, self._path))
+        return 0
 
     def _body(self, cluster: Cluster) -> Document:
-        self._mark = overdue.get(self._key(cluster))
-        if self._mark and self._is_calendar:
-            self._fields.pop("after_ms", None)
-            return {**self._fields, "late": "366d", "time_ms": round(time.time() * 1000)}
+        if (count := self._count_due(cluster)) != self._due_count:
+            self._due_count = count
+            if self._is_calendar:
+                self._fields.pop("after_ms", None)
+                self._fields["late"] = "366d"
         return {**self._fields, "time_ms": round(time.time() * 1000)}
 
     async def _try(self, caller: Caller) -> Started | _Answer:
@@ -191,7 +206,6 @@ class Job:
                 return kept, answer
             fence = kept.hold(self._path, answer.token)
             kept.record_result = lambda succeeded: self._record(kept, fence, succeeded)
-            overdue.pop(self._key(kept.cluster), None)
             await asyncio.sleep(min(answer.begins_at - now(), limits.EARLY_MAX))
             return Started(kept, answer)
 

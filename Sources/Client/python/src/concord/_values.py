@@ -2,7 +2,7 @@
 
 import base64
 import math
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from datetime import timedelta
 from typing import Any, Literal, TypeVar
@@ -148,6 +148,11 @@ def encoded(value: Value) -> bytes:
 
 def value_fields(value: Value) -> Document:
     return {"value": None} if value is None else {"value_base64": base64.b64encode(encoded(value)).decode()}
+
+
+def fence_header(fences: Iterable[Fence]) -> dict[str, str]:
+    tokens = (f'{int(it.token)}; lock="{quote(checked_path(it.lock))}"' for it in dict.fromkeys(fences))
+    return {"Concord-Fencing-Token": ", ".join(tokens)}
 
 
 def take(document: Document, name: str, kind: type[T]) -> T:

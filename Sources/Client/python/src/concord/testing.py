@@ -38,7 +38,7 @@ _START_MAX = 30.0
 class LocalCluster:
     """One member on loopback with empty data, for a `with` block.
 
-    In the block, CONCORD_ENDPOINTS names it and the other CONCORD_ variables are unset, so that new clients and child
+    In the block, CONCORD_ENDPOINTS names it and the other settings are unset, so that new clients and child
     processes use it. `program` is the path of `concordd`, by default the one in PATH.
     """
 
@@ -50,7 +50,6 @@ class LocalCluster:
             raise FileNotFoundError(f"cannot find {program or 'concordd in PATH'}; Concord's release archive has it")
         self._program = found
         self._cleanup = contextlib.ExitStack()
-        self._marked: list[tuple[str, str]] = []
 
     def __enter__(self) -> Self:
         with contextlib.ExitStack() as cleanup:
@@ -59,14 +58,14 @@ class LocalCluster:
             # Another process may take a port between its choice and its use.
             if not any(self._start(directory / str(attempt), cleanup) for attempt in range(3)):
                 raise RuntimeError(f"concordd did not start: {(directory / '2.log').read_text(errors='replace')}")
-            _set_variables({"CONCORD_ENDPOINTS": self.endpoint})
+            due_file = _schedules.due_files[self.endpoint] = str(directory / "due")
+            cleanup.callback(_schedules.due_files.pop, self.endpoint)
+            _set_variables({"CONCORD_ENDPOINTS": self.endpoint, _schedules.DUE_VARIABLE: due_file})
             self.client = cleanup.enter_context(Client())
             self._cleanup = cleanup.pop_all()
         return self
 
     def __exit__(self, *_: object) -> None:
-        for key in self._marked:
-            _schedules.overdue.pop(key, None)
         self._cleanup.close()
 
     def lose_lock(self, path: str) -> None:
@@ -80,13 +79,13 @@ class LocalCluster:
     def make_due(self, path: str) -> None:
         """Forgets the job's runs, and lets its latest period or occurrence start again, however long ago that was.
 
-        A `run_each` in this process then runs it within a second, and so does the next `run_once`. In the last 45 s
-        before an occurrence, they wait for that one instead.
+        A `run_each` then runs it within a second, and so does the next `run_once`, in this process or in one that has
+        inherited the block's variables. In the last 45 s before an occurrence, they wait for that one instead.
         """
         with detached(), contextlib.suppress(NotFound):
             _methods.call(_forget_runs)(self.client, path)
-        self._marked.append((self.endpoint, path))
-        _schedules.overdue[self.endpoint, path] = object()
+        with open(_schedules.due_files[self.endpoint], "ab") as file:
+            file.write(_schedules.due_record(self.endpoint, path))
 
     def _start(self, data: Path, cleanup: contextlib.ExitStack) -> bool:
         """Returns whether the member serves."""

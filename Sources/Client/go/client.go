@@ -51,6 +51,8 @@ type Client struct {
 	inherited inheritance
 	// slots limits the calls in flight.
 	slots chan struct{}
+	// orphans counts the unanswered grants whose leases are being looked for.
+	orphans atomic.Int64
 	// Tests replace the clock, and the limits that count in real time.
 	now                         func() instant
 	untilWall                   func(time.Time) time.Duration
@@ -62,7 +64,7 @@ type Client struct {
 	mu sync.Mutex
 	// running holds what Close must cancel. It is nil once the client is closed.
 	running map[*context.CancelFunc]struct{}
-	// pending has a channel for each revocation, registration and work under a lease, which is closed at its end.
+	// pending has a channel for each revocation, registration, contender and work under a lease, which is closed at its end.
 	pending map[chan struct{}]struct{}
 }
 

@@ -96,11 +96,23 @@ func (d *decoder) array(read func()) { d.sequence('[', ']', read) }
 
 // object calls read with each name. That must read or skip the value.
 func (d *decoder) object(read func(name []byte)) {
-	d.sequence('{', '}', func() {
-		name, _ := d.quoted()
-		d.expect(':')
-		read(name)
-	})
+	d.sequence('{', '}', func() { read(d.name()) })
+}
+
+// name reads the name of a member and its colon. Names are short, so one pass over them beats the searches of quoted.
+func (d *decoder) name() []byte {
+	if rest := d.rest; len(rest) > 0 && rest[0] == '"' {
+		for end := 1; end < len(rest)-1 && rest[end] != '\\'; end++ {
+			if rest[end] == '"' {
+				d.rest = rest[end+1:]
+				d.expect(':')
+				return rest[1:end]
+			}
+		}
+	}
+	name, _ := d.quoted()
+	d.expect(':')
+	return name
 }
 
 func (d *decoder) boolean() bool {

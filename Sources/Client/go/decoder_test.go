@@ -51,3 +51,26 @@ func FuzzALineIsReadWholeOrNotAtAll(f *testing.F) {
 		}
 	})
 }
+
+func FuzzNamesAreReadAndValuesSkippedAsPackageJSONDoes(f *testing.F) {
+	for _, seed := range []string{`{}`, `{"":1,"a" :"}",  "b":[{"c":null}]}`, `{"a\"":-1.5e3,"\u00e9\\":{"a":"\""}}`, `{"a`, `{"a"`} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(t *testing.T, text []byte) {
+		d := decoder{rest: text}
+		got := map[string]bool{}
+		d.object(func(name []byte) {
+			got[string(name)] = true
+			d.skip()
+		})
+		var want map[string]json.RawMessage
+		if json.Unmarshal(text, &want) != nil || !utf8.Valid(text) {
+			return
+		}
+		expectError(t, d.finish(), nil)
+		expectEqual(t, len(got), len(want))
+		for name := range want {
+			expectEqual(t, got[name], true)
+		}
+	})
+}

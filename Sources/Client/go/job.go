@@ -136,7 +136,7 @@ func (r *runner) try(ctx context.Context) (*starter, error) {
 }
 
 func (r *runner) countDue() int {
-	return testhook.DueCount(testhook.Job{URL: r.client.members.endpoints[0].url, Path: r.path})
+	return testhook.DueCount(r.client.members.endpoints[0].url, r.path)
 }
 
 // awaitRun is try for a call that may be early.

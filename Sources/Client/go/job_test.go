@@ -38,7 +38,6 @@ func (s *stage) begin(left string) {
 func (s *stage) finish() bool {
 	s.Helper()
 	result := s.expect("PATCH").reply(200, "{}")
-	s.expect("GET /v1/locks/a").reply(200, heldBy(leaseID, 7))
 	s.expect("DELETE").reply(200, "{}")
 	return strings.Contains(result.body, `"succeeded":true`)
 }

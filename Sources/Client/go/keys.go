@@ -65,13 +65,14 @@ type pageDocument struct {
 
 func (p *pageDocument) decode(d *decoder) {
 	// An earlier attempt may have failed halfway.
-	*p = pageDocument{}
+	*p = pageDocument{nodes: p.nodes[:0]}
 	d.object(func(name []byte) {
 		switch string(name) {
 		case "nodes":
 			d.array(func() {
-				p.nodes = append(p.nodes, Node{})
-				(*nodeDocument)(&p.nodes[len(p.nodes)-1]).decode(d)
+				var node nodeDocument
+				node.decode(d)
+				p.nodes = append(p.nodes, Node(node))
 			})
 		case "next":
 			p.next = d.text()
@@ -113,6 +114,9 @@ func (c *Client) list(ctx context.Context, path string, query fields) ([]Node, e
 	count := 0
 	for {
 		var page pageDocument
+		if len(pages) > 0 {
+			page.nodes = make([]Node, 0, len(pages[len(pages)-1]))
+		}
 		if _, err := c.call(ctx, request{method: http.MethodGet, route: "/v1/kv" + escaped, query: query}, &page); err != nil {
 			return nil, err
 		}

@@ -73,48 +73,6 @@ func (c *Client) WithLease(ctx context.Context, ttl time.Duration, work func(con
 	return result
 }
 
-// grant gets a lease and starts to renew it. It waits for an absent cluster until the deadline, but for at least one call.
-func (c *Client) grant(ctx context.Context, ttl time.Duration, deadline instant) (*Lease, *Error) {
-	if ttl == 0 {
-		ttl = ttlDefault
-	}
-	if ttl < time.Millisecond || ttl > ttlMax {
-		return nil, invalid("a TTL must be between a second and a day, not %v", ttl)
-	}
-	r := request{
-		method: http.MethodPost, route: "/v1/leases", isWrite: true,
-		header: fields{"Concord-Process": describeProcess()}, body: encode(object{"ttl": milliseconds(ttl)}),
-	}
-	for slowGrants := 0; ; {
-		var document struct {
-			Lease    string
-			Revision int64
-		}
-		sent := c.now()
-		if deadline > sent {
-			r.timeout = longer(deadline-sent, shortCallMin)
-		}
-		from, err := c.call(ctx, r, &document)
-		if err == nil {
-			lease := &Lease{client: c, id: document.Lease, cluster: from.cluster, ttl: ttl, changed: make(chan struct{}, 1)}
-			// The TTL counts from the first attempt, so a grant that has waited out a failure is of little use.
-			if c.now()-sent < ttl/2 {
-				c.keeper.keep(lease, sent, document.Revision)
-				return lease, nil
-			}
-			lease.revoke()
-			if slowGrants++; slowGrants < 3 {
-				continue
-			}
-			err = &Error{Code: "timeout", Detail: "the cluster takes more than half the TTL to grant a lease", isTransient: true}
-		}
-		if !err.isTransient || c.now() >= deadline {
-			// A lease that nobody knows of owns nothing.
-			return nil, err.withOutcome(false)
-		}
-	}
-}
-
 // run calls work with a context that carries the lease, and revokes the lease afterwards. It also returns whether the
 // work may have stopped because of a loss.
 func (l *Lease) run(ctx context.Context, fence *Fence, work func(context.Context) error) (wasStopped bool, result error) {
@@ -165,17 +123,25 @@ func (l *Lease) release(fence *Fence) *Error {
 	ctx, cancel := context.WithTimeout(context.Background(), c.releaseWait)
 	defer cancel()
 	cutoff := c.keeper.drop(l)
-	var lock lockDocument
 	r := request{method: http.MethodPost, route: "/v1/leases/" + l.id + "/keepalive", cluster: l.cluster}
 	if fence != nil {
-		r = l.lockRead(*fence)
+		// The token makes the cluster refuse this if the lock is gone, and the id keeps a retry from looking like that.
+		r = l.revocation()
+		token, _ := fence.header()
+		r.header = fields{"Concord-Fencing-Token": token}
+		r.isWrite = true
+		r.isRelease = true
 	}
 	r.timeout = c.releaseWait
-	_, err := c.call(ctx, r, &lock)
+	_, err := c.call(ctx, r, nil)
 	reason := ""
-	if err != nil && err.Is(ErrLeaseLost) {
+	switch {
+	case err == nil && fence != nil:
+		return nil
+	case err == nil || err.OutcomeUnknown && err.Code != "other_cluster":
+	case err.Is(ErrLeaseLost):
 		reason = err.Detail
-	} else if err == nil && fence != nil && !lock.isHeld(l, *fence) {
+	case err.Is(ErrFenced) && fence != nil:
 		reason = takenAway(*fence)
 	}
 	// After the cutoff, the lease may simply have expired since the work ended.
@@ -192,6 +158,10 @@ func (l *Lease) release(fence *Fence) *Error {
 	return l.lost(reason)
 }
 
+func (l *Lease) revocation() request {
+	return request{method: http.MethodDelete, route: "/v1/leases/" + l.id, cluster: l.cluster}
+}
+
 // revoke ends the lease in the background, even if the client is closed. If that fails, the lease expires.
 func (l *Lease) revoke() <-chan struct{} {
 	c := l.client
@@ -199,35 +169,34 @@ func (l *Lease) revoke() <-chan struct{} {
 	done := make(chan struct{})
 	letClose := c.delayClose()
 	go func() {
-		pace := c.newPace()
-		pace.budget = c.releaseWait
-		expiry := c.now() + l.ttl
-		for !l.tryToRevoke(pace) {
-			if c.now() >= expiry || c.interruption(context.Background()) != nil {
-				break
-			}
-		}
+		c.insist(l.revocation(), nil, l.ttl, nil)
 		letClose()
 		close(done)
 	}()
 	return done
 }
 
-// tryToRevoke returns whether a member has given a final answer within the time of one call.
-func (l *Lease) tryToRevoke(pace *pace) bool {
-	c := l.client
-	r := request{method: http.MethodDelete, route: "/v1/leases/" + l.id, cluster: l.cluster}
-	ctx, cancel := context.WithTimeout(context.Background(), c.timeout)
-	defer cancel()
-	for ctx.Err() == nil && c.takeSlot(ctx, never) == nil {
-		_, err := c.attempt(ctx, pace, r, nil, c.timeout, nil)
-		<-c.slots
-		if err == nil || !err.mayPass() {
-			return true
+// insist repeats a request that cleans up after a lease until it has a final answer, and returns whether that is a
+// success. It gives up once the TTL is over or the client is closed, but takes at least the time of one call.
+func (c *Client) insist(r request, w *writer, ttl time.Duration, result any) (origin, bool) {
+	pace := c.newPace()
+	pace.budget = c.releaseWait
+	for expiry := c.now() + ttl; ; {
+		ctx, cancel := context.WithTimeout(context.Background(), c.timeout)
+		for ctx.Err() == nil && c.takeSlot(ctx, never) == nil {
+			from, err := c.attempt(ctx, pace, r, w, c.timeout, result)
+			<-c.slots
+			if err == nil || !err.mayPass() {
+				cancel()
+				return from, err == nil
+			}
+			pace.failed(ctx, err, never)
 		}
-		pace.failed(ctx, err, never)
+		cancel()
+		if c.now() >= expiry || c.interruption(context.Background()) != nil {
+			return origin{}, false
+		}
 	}
-	return false
 }
 
 // giveUp revokes a lease under which no work runs, and waits briefly in case the process is about to exit.

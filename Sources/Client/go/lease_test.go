@@ -200,22 +200,12 @@ func TestALeaseIsRenewedWhileCancelledWorkShutsDown(t *testing.T) {
 	s.expectRemaining(h.Lock, 10)
 	s.expectNone("DELETE")
 	h.finish <- h.ctx.Err()
-	read := s.expect("GET /v1/locks/a").reply(200, heldBy(leaseID, 7))
 	revocation := s.expect("DELETE /v1/leases/"+leaseID).reply(200, "{}")
 	expectEqual(t, receive(t, h.result, "the result"), context.Canceled)
 	expectError(t, h.Check(), ErrLeaseLost)
-	for _, a := range []*arrival{renewal, read, revocation} {
+	for _, a := range []*arrival{renewal, revocation} {
 		expectEqual(t, a.Header.Get("Concord-Cluster"), clusterID)
 	}
-}
-
-func TestALockThatIsGoneAtTheEndIsALoss(t *testing.T) {
-	s := newStage(t)
-	h := s.hold()
-	h.finish <- nil
-	s.expect("GET /v1/locks/a").reply(200, `{"holder":null}`)
-	s.expect("DELETE /v1/leases/").reply(200, "{}")
-	expectError(t, receive(t, h.result, "the result"), ErrLeaseLost)
 }
 
 func TestCloseCancelsTheWorkButRevokesOnlyAfterIt(t *testing.T) {
@@ -294,7 +284,6 @@ func TestALeaderCampaignsAgainAfterALoss(t *testing.T) {
 	s.expect("DELETE").reply(200, "{}")
 	// The loss of some other lease is the work's own error.
 	win().finish <- ErrLeaseLost
-	s.expect("GET /v1/locks/a").reply(200, heldBy(leaseID, 7))
 	s.expect("DELETE").reply(200, "{}")
 	expectEqual(t, receive(t, result, "the result"), ErrLeaseLost)
 }

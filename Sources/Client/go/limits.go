@@ -56,6 +56,10 @@ const (
 	keeperPauseMax = 100 * time.Millisecond
 	// The caller waits this long for a release, which then goes on in the background.
 	releaseWait = 3 * time.Second
+	// Members take no longer Concord-Lock.
+	lockHeaderBytesMax = 4096
+	// With this many unanswered grants to clean up after, further ones take no lock, so an outage cannot pile them up.
+	orphansMax = 16
 	// A lock request asks to wait for lockWait, and is repeated well before that in case its connection is dead.
 	lockWait      = time.Minute
 	lockRepeatMax = 20 * time.Second

@@ -65,8 +65,10 @@ func (c *Client) hold(
 	if options.NoWait {
 		deadline = shorter(deadline, c.now()+c.timeout)
 	}
-	for {
-		lease, err := c.grant(ctx, options.TTL, deadline)
+	// Close must wait for the revocation that its own interruption brings about.
+	defer c.delayClose()()
+	for header := lockHeader(path, options.Value); ; {
+		lease, token, err := c.grantWithLock(ctx, options.TTL, deadline, header)
 		if err != nil {
 			if c.now() >= deadline || !candidacy.outlasts(err) {
 				return false, err
@@ -74,7 +76,12 @@ func (c *Client) hold(
 			sleep(ctx, shorter(refusalPause, deadline-c.now()))
 			continue
 		}
-		token, err := lease.claim(ctx, route, options, deadline, candidacy)
+		if token > 0 {
+			candidacy.worked()
+			err = c.interruption(ctx)
+		} else {
+			token, err = lease.claim(ctx, route, options, deadline, candidacy)
+		}
 		if err == nil {
 			lock := &Lock{lease, path, token}
 			fence := lock.Fence()

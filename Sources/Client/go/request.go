@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 	"unicode/utf8"
@@ -32,6 +33,10 @@ type request struct {
 	// isWrite is set if the request must take effect only once. The others are safe to repeat.
 	isWrite   bool
 	isRenewal bool
+	// isRelease lets a write go without an id if the cluster has no room for one.
+	isRelease bool
+	// onDoubt, if set, takes over the writer of a write whose outcome stays unknown.
+	onDoubt func(*writer)
 	// mayWait is set if a healthy member may be silent, as it is while a lock is held.
 	mayWait bool
 	// timeout, if set, replaces a longer Config.Timeout.
@@ -48,6 +53,9 @@ type origin struct {
 	revision int64
 }
 
+// buffers hold replies until they are decoded. The pages of a listing would otherwise be most of its garbage.
+var buffers = sync.Pool{New: func() any { return &bytes.Buffer{} }}
+
 // exchange makes one attempt, and decodes the reply into result.
 func (c *Client) exchange(ctx context.Context, m *member, r request, patience time.Duration, result any) (origin, *Error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
@@ -56,7 +64,9 @@ func (c *Client) exchange(ctx context.Context, m *member, r request, patience ti
 	if err != nil {
 		return origin{}, err
 	}
-	body, err := readBody(ctx, m, response)
+	buffer := buffers.Get().(*bytes.Buffer)
+	defer buffers.Put(buffer)
+	body, err := readBody(ctx, m, response, buffer)
 	if err != nil {
 		return origin{}, err
 	}
@@ -132,7 +142,7 @@ func (c *Client) send(ctx context.Context, m *member, r request, token string) (
 	m.silence.Store(0)
 	c.successor.note(response.Header.Get("Concord-Cluster"))
 	if response.StatusCode/100 != 2 {
-		body, err := readBody(ctx, m, response)
+		body, err := readBody(ctx, m, response, &bytes.Buffer{})
 		if err != nil {
 			return nil, err
 		}
@@ -146,9 +156,9 @@ func (c *Client) send(ctx context.Context, m *member, r request, token string) (
 	return response, nil
 }
 
-func readBody(ctx context.Context, m *member, response *http.Response) ([]byte, *Error) {
+func readBody(ctx context.Context, m *member, response *http.Response, body *bytes.Buffer) ([]byte, *Error) {
 	defer response.Body.Close()
-	var body bytes.Buffer
+	body.Reset()
 	if length := response.ContentLength; length > 0 && length <= replyBytesMax {
 		body.Grow(int(length) + bytes.MinRead)
 	}

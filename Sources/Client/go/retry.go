@@ -6,12 +6,16 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 )
 
+const fullRetryTable = "the table of clients and idempotency keys is full"
+
 // call sends a request to one member after another until it has an answer.
-// If an enclosing lease may have expired, nothing is sent and no success is reported.
+// If an enclosing lease may have expired, nothing is sent and no success is reported. The origin is set if
+// the request has succeeded, even then.
 func (c *Client) call(ctx context.Context, r request, result any) (origin, *Error) {
 	ctx, cancel := c.untilClosed(ctx)
 	defer cancel()
@@ -37,7 +41,7 @@ func (c *Client) call(ctx context.Context, r request, result any) (origin, *Erro
 	// The process may have been paused since the reply. That a node is missing is a result too.
 	if err == nil || err.Is(ErrNotFound) {
 		if lost := scopeOf(ctx).check(); lost != nil {
-			return origin{}, lost.withOutcome(r.isWrite && err == nil)
+			return from, lost.withOutcome(r.isWrite && err == nil)
 		}
 	}
 	return from, err
@@ -63,11 +67,17 @@ func (c *Client) takeSlot(ctx context.Context, deadline instant) *Error {
 	}
 }
 
-func (c *Client) retry(ctx context.Context, r request, deadline instant, result any) (origin, *Error) {
+func (c *Client) retry(ctx context.Context, r request, deadline instant, result any) (_ origin, failure *Error) {
 	var w *writer
 	if r.isWrite {
 		w = c.writers.take(c.now())
-		defer func() { c.writers.giveBack(w) }()
+		defer func() {
+			if failure != nil && failure.OutcomeUnknown && r.onDoubt != nil {
+				r.onDoubt(w)
+			} else if w != nil {
+				c.writers.giveBack(w)
+			}
+		}()
 	}
 	pace := c.newPace()
 	last := &Error{Code: "timeout", Detail: "the call has timed out before its first attempt", isTransient: true}
@@ -104,12 +114,17 @@ func (c *Client) retry(ctx context.Context, r request, deadline instant, result 
 				continue
 			}
 		}
+		if r.isRelease && w != nil && strings.Contains(err.Detail, fullRetryTable) {
+			c.writers.giveBack(w)
+			w = nil
+			continue
+		}
 		mayBeApplied = mayBeApplied || r.isWrite && err.OutcomeUnknown
 		if !err.isTransient && !(r.lease != nil && err.isTurnedAway()) {
 			if err.isBare {
 				c.members.avoid(pace.member)
 			}
-			return origin{}, err.withOutcome(mayBeApplied && !err.isVerdict())
+			return origin{}, err.withOutcome(mayBeApplied && !(w != nil && err.isVerdict()))
 		}
 		if ctx.Err() == nil && err.weight() >= last.weight() {
 			last = err

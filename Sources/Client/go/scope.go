@@ -14,6 +14,12 @@ type Fence struct {
 	Token int64
 }
 
+// header returns the fence as an element of Concord-Fencing-Token.
+func (f Fence) header() (string, *Error) {
+	escaped, err := routeBelow("", f.Lock)
+	return fmt.Sprintf(`%d; lock="%s"`, f.Token, escaped), err
+}
+
 // WithFence returns a context whose writes carry a fencing token. It serves work that another process does for a holder.
 func WithFence(ctx context.Context, fence Fence) context.Context { return withScope(ctx, nil, &fence) }
 
@@ -124,12 +130,12 @@ func (s *scope) fenceHeader(c *Client) (string, *Error) {
 		if isListed[fence.Lock] {
 			continue
 		}
-		escaped, err := routeBelow("", fence.Lock)
+		token, err := fence.header()
 		if err != nil {
 			return "", err
 		}
 		isListed[fence.Lock] = true
-		tokens = append(tokens, fmt.Sprintf(`%d; lock="%s"`, fence.Token, escaped))
+		tokens = append(tokens, token)
 	}
 	return strings.Join(tokens, ", "), nil
 }

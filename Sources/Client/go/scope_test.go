@@ -26,7 +26,6 @@ func (s *stage) get(ctx context.Context) <-chan error {
 // release lets the work return, and answers as a cluster in which it still has its lock.
 func (s *stage) release(h holder) {
 	h.finish <- nil
-	s.expect("GET /v1/locks/a").reply(200, heldBy(leaseID, 7))
 	s.expect("DELETE /v1/leases/").reply(200, "{}")
 	expectError(s.T, receive(s.T, h.result, "the release"), nil)
 }
@@ -49,11 +48,11 @@ func TestAContextThatOutlivesALossReadsButDoesNotWrite(t *testing.T) {
 	s := newStage(t)
 	h := s.hold()
 	h.finish <- nil
-	lastRead := s.expect("GET /v1/locks/a")
+	release := s.expect("DELETE /v1/leases/")
 	leaked := detached{h.ctx}
 	duringRelease := s.put(leaked)
 	s.expectNone("PUT")
-	lastRead.reply(200, `{"holder":null}`)
+	release.refuse(409, "stale_token")
 	s.expect("DELETE /v1/leases/").reply(200, "{}")
 	expectError(t, receive(t, h.result, "the result"), ErrLeaseLost)
 	expectError(t, receive(t, duringRelease, "the write"), ErrLeaseLost)

@@ -1,6 +1,7 @@
 package tests
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"os"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	concord "concord.invalid/concord.git/Sources/Client/go"
+	"concord.invalid/concord.git/Sources/Client/go/concordtest"
 )
 
 func TestAJobThatPanicsIsRetriedUntilItSucceeds(t *testing.T) {
@@ -57,4 +59,26 @@ func TestAProgramUnderTheCommandIsFenced(t *testing.T) {
 	output, _ := exec.Command("concord", "lock", lock, "--ttl", "5m", "--", "concord", "lock", "/inner-command", "--",
 		os.Args[0], "-test.run", "^"+t.Name()+"$").Output()
 	expectEqual(t, string(output), "fenced off\nPASS\n")
+}
+
+// This test runs itself as the service.
+func TestAJobOfAChildProcessIsMadeDue(t *testing.T) {
+	if calendar := os.Getenv("CALENDAR"); calendar != "" {
+		c, ctx := connect(t, concord.Config{})
+		t.Fatal(c.RunEach(ctx, "/report", concord.Cron(calendar, ""), concord.RunOptions{}, func(context.Context, *concord.Run) error {
+			return errorOf(fmt.Println("ran"))
+		}))
+	}
+	server := concordtest.Start(t)
+	server.Setenv()
+	t.Setenv("CALENDAR", fmt.Sprintf("0 %d * * *", (time.Now().UTC().Hour()+12)%24))
+	child := exec.Command(os.Args[0], "-test.run", "^"+t.Name()+"$")
+	output := bufio.NewReader(must(child.StdoutPipe()))
+	expectError(t, child.Start(), nil)
+	defer child.Wait()
+	defer child.Process.Kill()
+	for i := 0; i < 3; i++ {
+		server.MakeDue("/report")
+		expectEqual(t, must(output.ReadString('\n')), "ran\n")
+	}
 }

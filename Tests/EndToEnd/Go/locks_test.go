@@ -59,6 +59,39 @@ func TestAHoldersNodesAreGoneWhenTheNextOneStarts(t *testing.T) {
 	}
 }
 
+func TestAValueArrivesUnchangedWhetherOrNotItFitsIntoTheGrant(t *testing.T) {
+	c, ctx := begin(t)
+	const path = "/value a+b"
+	longest := strings.Repeat("x", 4096-len("path=%2Fvalue%20a%2Bb&value="))
+	for _, value := range [][]byte{nil, {}, []byte("a +&=%\x00\xff"), []byte(longest), []byte(longest + "x")} {
+		expectError(t, c.WithLock(ctx, path, concord.LockOptions{Value: value}, func(context.Context, *concord.Lock) error {
+			expectEqual(t, must(c.Holder(ctx, path)).Value, value)
+			return nil
+		}), nil)
+	}
+}
+
+func TestCallersThatAreCancelledAtAnyMomentLeaveNoLock(t *testing.T) {
+	c, ctx := begin(t)
+	options := concord.LockOptions{TTL: time.Hour}
+	for patience := time.Duration(0); patience < 5*time.Millisecond; patience += 100 * time.Microsecond {
+		brief, cancel := context.WithTimeout(ctx, patience)
+		c.WithLock(brief, "/cancelled", options, doNothing)
+		cancel()
+		expectError(t, c.WithLock(ctx, "/cancelled", options, doNothing), nil)
+	}
+}
+
+func TestTheReleaseRevealsALockThatWasTakenAwayAndStillEndsTheLease(t *testing.T) {
+	c, ctx := begin(t)
+	expectError(t, c.WithLock(ctx, "/taken", concord.LockOptions{TTL: time.Hour}, func(ctx context.Context, lock *concord.Lock) error {
+		must(c.Create(ctx, "/taken", nil, concord.Ephemeral(lock.Lease)))
+		operator(t, "locks", "release", "/taken")
+		return nil
+	}), concord.ErrLeaseLost)
+	until(t, "the node is gone", func() bool { return errors.Is(errorOf(c.Get(ctx, "/taken")), concord.ErrNotFound) })
+}
+
 func TestAPanicReleasesTheLock(t *testing.T) {
 	c, ctx := begin(t)
 	defer func() {

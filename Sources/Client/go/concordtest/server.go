@@ -37,13 +37,22 @@ type Server struct {
 
 	t     testing.TB
 	admin *concord.Client
+	due   *os.File
 }
 
 // Start returns a server that is ready, and stops it at the end of the test. Parallel tests can each have their own.
 func Start(t testing.TB) *Server {
 	t.Helper()
-	s := &Server{URL: launch(t), t: t}
-	t.Cleanup(func() { testhook.Forget(s.URL) })
+	due, err := os.Create(filepath.Join(t.TempDir(), "due"))
+	if err != nil {
+		t.Fatalf("concordtest: %v", err)
+	}
+	s := &Server{URL: launch(t), t: t, due: due}
+	testhook.DueFiles.Store(s.URL, due.Name())
+	t.Cleanup(func() {
+		testhook.DueFiles.Delete(s.URL)
+		due.Close()
+	})
 	s.admin = s.Client()
 	if _, err := s.admin.Get(context.Background(), "/"); err != nil {
 		t.Fatalf("concordtest: the server does not answer: %v", err)
@@ -63,6 +72,7 @@ func (s *Server) Client() *concord.Client {
 }
 
 // Setenv makes an empty concord.Config mean this server until the end of the test, which cannot be a parallel one.
+// Child processes inherit that, and MakeDue then reaches their jobs too.
 func (s *Server) Setenv() {
 	for _, entry := range os.Environ() {
 		if name, _, _ := strings.Cut(entry, "="); isSetting(entry) && name != "CONCORD_BIN" {
@@ -70,6 +80,7 @@ func (s *Server) Setenv() {
 		}
 	}
 	s.t.Setenv("CONCORD_ENDPOINTS", s.URL)
+	s.t.Setenv(testhook.DueVariable, s.due.Name())
 }
 
 // LoseLock waits until somebody holds the lock, election or job at path, and ends that holder's lease. Its writes are
@@ -87,8 +98,8 @@ func (s *Server) LoseLock(path string) {
 }
 
 // MakeDue gives the job at path one more run, for its current period or the latest time of its calendar, however long
-// ago that was. A RunEach in this process starts it within a second, and so does the next RunOnce. MakeDue first waits
-// for a run that is going on.
+// ago that was. A RunEach starts it within a second, and so does the next RunOnce, in this process or in one that was
+// started after Setenv. MakeDue first waits for a run that is going on.
 //
 // No clock is moved, so Run.PeriodStart stays the same, and a call in the last 45 seconds before the job's next time
 // waits for that.
@@ -97,7 +108,9 @@ func (s *Server) MakeDue(path string) {
 	s.await("the run of "+path+" has ended", func() bool {
 		return s.delete("/v1/schedules"+path, http.StatusNotFound, http.StatusConflict) != http.StatusConflict
 	})
-	testhook.MakeDue(testhook.Job{URL: s.URL, Path: path})
+	if _, err := s.due.WriteString(testhook.DueRecord(s.URL, path)); err != nil {
+		s.t.Fatalf("concordtest: %v", err)
+	}
 }
 
 func (s *Server) await(what string, condition func() bool) {

@@ -23,4 +23,6 @@ enum TestKitLimits {
     static let snapshotLogBytes: UInt64 = 128 << 10
     /// Virtual memory does not decay, so scrubbing it often would only slow tests down.
     static let scrubStepMilliseconds: UInt64 = 10_000
+    /// A refused request takes as long as an answered one, so that a loop of them cannot stop the clock.
+    static let refusalTime = Duration.milliseconds(1)
 }

@@ -146,4 +146,30 @@ public final class VirtualProcess: VirtualHost, @unchecked Sendable {
     public func loseAnswers(percent: Int) {
         engine.world.withLock { $0.clients[number]?.lostAnswersPercent = UInt64(clamping: percent) }
     }
+
+    /// What a process gets in place of the cluster's answers.
+    public enum RefusalKind: Hashable, Sendable {
+        /// Its token is not accepted, as when the new file comes late after a rotation.
+        case token
+        /// A proxy answers with a page of its own, and this HTTP status from 400 to 599.
+        case errorPage(status: Int)
+    }
+
+    /// Breaks this process's connections, and refuses all its requests from now on. `nil` ends the fault.
+    public func refuseRequests(with kind: RefusalKind?) {
+        let reply: TransportReply? =
+            switch kind {
+            case nil: nil
+            case .token:
+                TransportReply(
+                    status: 401, body: Array(#"{"code":"unauthenticated","detail":"the token is not known"}"#.utf8))
+            case .errorPage(let status): TransportReply(status: status, body: Array("<h1>\(status)</h1>".utf8))
+            }
+        precondition((400...599).contains(reply?.status ?? 400), "an error page has a status from 400 to 599")
+        engine.note(reply == nil ? "is admitted again" : "is refused from now on", on: number)
+        engine.world.withLock { world in
+            world.clients[number]?.refusal = reply
+            if reply != nil { world.endExchanges(of: number, .interrupted("the connection was closed")) }
+        }
+    }
 }

@@ -30,6 +30,11 @@ struct VirtualTransport: ConcordTransport {
         take: (@Sendable (DownloadPart) -> Bool)?
     ) async throws(TransportFailure) -> TransportReply {
         guard !Task.isCancelled else { throw .cancelled }
+        if let refusal = engine.world.withLock({ $0.clients[host].flatMap { $0.isClosed ? nil : $0.refusal } }) {
+            engine.note("\(request.method) \(request.target) is refused with \(refusal.status)", on: host)
+            await engine.sleep(TestKitLimits.refusalTime, on: host)
+            return refusal
+        }
         let (signals, continuation) = AsyncStream.makeStream(of: Exchange.Signal.self)
         let number = try engine.world.withLock { world throws(TransportFailure) in
             guard let member = world.endpoints.first(where: { $0.host.name == endpoint.host }) else {

@@ -8,6 +8,8 @@ final class World {
         var isClosed = false
         var answersToLose = 0
         var lostAnswersPercent: UInt64 = 0
+        /// The answer to every request, which then reaches no member.
+        var refusal: TransportReply?
     }
 
     let timeline: Timeline
@@ -95,7 +97,11 @@ final class World {
 
     func closeClient(_ host: Int) {
         clients[host]?.isClosed = true
+        endExchanges(of: host, .closed)
+    }
+
+    func endExchanges(of host: Int, _ failure: TransportFailure) {
         let open = exchanges.values.filter { $0.client.number == host }
-        for exchange in open.sorted(by: { $0.number < $1.number }) { exchange.end(.failure(.closed)) }
+        for exchange in open.sorted(by: { $0.number < $1.number }) { exchange.end(.failure(failure)) }
     }
 }

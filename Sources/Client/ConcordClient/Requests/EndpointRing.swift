@@ -11,6 +11,7 @@ final class EndpointRing: Sendable {
     let configured: [ConcordEndpoint]
     private let preferred = Mutex(0)
     private let hasClosed = Atomic<Bool>(false)
+    private let answers = Atomic<UInt64>(0)
     private let hasNames: Bool
     private let learned = Mutex<[ConcordEndpoint]>([])
 
@@ -53,6 +54,11 @@ final class EndpointRing: Sendable {
         }
         return next
     }
+
+    /// Rises with every answer to a call.
+    var answersCount: UInt64 { answers.load(ordering: .relaxed) }
+
+    func noteAnswer() { answers.wrappingAdd(1, ordering: .relaxed) }
 
     private var endpoints: [ConcordEndpoint] {
         let others = others

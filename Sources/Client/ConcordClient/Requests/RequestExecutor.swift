@@ -203,11 +203,15 @@ struct RequestExecutor: Sendable {
         let memberTimeout = min(options.attemptTimeout, max(remaining - replyGrace, remaining / 2))
         let transportTimeout = min((memberTimeout + replyGrace) * lookupAllowance(progress), remaining)
         let request = makeRequest(call, progress.writeID, memberTimeout)
+        let answersCount = Task.isCancelled ? nil : ring.answersCount
         do throws(TransportFailure) {
             let reply = try await send(
                 request, to: ring[progress.pace.member], timeout: transportTimeout)
+            ring.noteAnswer()
             return await handle(reply, call, &progress)
         } catch {
+            // A caller's deadline may be shorter than an attempt. New calls then avoid a member that has answered none since.
+            if error == .cancelled, ring.answersCount == answersCount { _ = ring.next(after: progress.pace.member) }
             return handle(error, call, &progress)
         }
     }

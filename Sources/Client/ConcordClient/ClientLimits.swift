@@ -11,6 +11,13 @@ enum ClientLimits {
     static let calendarNearPause = Duration.seconds(20)
     /// It asks this long after an error, which is soon enough for a job of every minute.
     static let calendarErrorPause = Duration.seconds(10)
+    /// A job by periods asks after this fraction of a period, if that is sooner.
+    static let periodErrorPauseDivisor = 10
+    /// The pause before a failed run is tried again doubles from the first to the second, less up to half at random.
+    static let rerunPauseMin = Duration.seconds(1)
+    static let rerunPauseMax = Duration.seconds(60)
+    /// The pause before a run's refused request is sent again. Members log each refusal.
+    static let refusalPause = Duration.seconds(1)
     /// The longest allowed call timeout. The cluster remembers a client for ten minutes, so a retry always arrives
     /// while the outcome of the first attempt is still retained.
     static let callMillisecondsMax: Int64 = 60_000
@@ -85,6 +92,17 @@ enum ClientLimits {
     static let pollMilliseconds: Int64 = 30_000
     /// A watch connection is considered dead after this much silence. Members send a message at least every 10 s.
     static let watchSilenceMilliseconds: Int64 = 30_000
+    /// A view that tells when it is stale, and a shared stream, ask for a sign of life this often.
+    static let viewPulseMilliseconds: Int64 = 2000
+    /// They leave a member after three such signs are missing.
+    static let viewSilence = Duration.milliseconds(3 * viewPulseMilliseconds)
+    /// The members take 100 watches and 64 KiB in one request. JSON can double a path, and adds fields around it.
+    static let sharedWatchesMax = 100
+    static let sharedPathBytesMax = 24_000
+    /// Keys that are followed within this time are requested together.
+    static let sharedWatchGathering = Duration.milliseconds(20)
+    /// A follower uses long polls for this long after its stream has failed to begin.
+    static let sharedWatchRest = Duration.seconds(60)
     /// The maximum unread bytes buffered per watch. Beyond this, the client applies backpressure to the member.
     static let watchBufferBytesMax = 1 << 20
     /// The interval between probes that check whether a service is listening before it is registered.

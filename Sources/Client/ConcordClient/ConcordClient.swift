@@ -14,6 +14,7 @@ public final class ConcordClient: Sendable {
     public let endpoints: [ConcordEndpoint]
     let executor: RequestExecutor
     let leases: LeasePool
+    let keyStreams: KeyStreams
     let tokens: TokenTransport
     let inherited: InheritedLocks
 
@@ -72,6 +73,7 @@ public final class ConcordClient: Sendable {
             options: try options.checked(), environment: environment, known: KnownCluster(),
             events: EventReporter(options.onEvent, members: endpoints, environment))
         self.leases = LeasePool(executor: executor, tokens: tokens)
+        self.keyStreams = KeyStreams(executor)
         shunAncestors(of: inherited.cluster)
     }
 

@@ -26,7 +26,7 @@ extension ConcordClient {
 /// ```
 ///
 /// The mirror advances by whole revisions, so it never shows part of a transaction. It may lag behind the cluster, and
-/// keeps its last contents during an outage.
+/// keeps its last contents during an outage or a refusal, which ``isStale`` shows.
 public final class Cache: Sendable {
     /// The root of the mirrored subtree.
     public let path: String
@@ -37,8 +37,8 @@ public final class Cache: Sendable {
     fileprivate init(_ path: String, bytesMax: Int, wait: Duration?, client: ConcordClient) {
         self.path = path
         executor = client.executor
-        let updates = ConcordSequence<WatchUpdate> {
-            var source = WatchSource(client.executor, path: path, scope: .subtree, after: nil)
+        let updates = ConcordSequence<WatchUpdate> { freshness in
+            var source = WatchSource(client.executor, path: path, scope: .subtree, after: nil, freshness)
             source.stateBytesMax = bytesMax
             source.patience = wait
             return source
@@ -46,7 +46,7 @@ public final class Cache: Sendable {
         // The task is detached so that it does not inherit the creator's lease scope, which may end first.
         follower = Task.detached { [contents] in
             do throws(ConcordError) {
-                for try await update in updates {
+                for try await update in updates.onStale({ contents.setStale($0) }) {
                     guard contents.apply(update, bytesMax: bytesMax) else { return }
                 }
             } catch {
@@ -68,9 +68,13 @@ public final class Cache: Sendable {
         }
     }
 
+    /// Whether changes may be missing, because no member sends them at present or the mirror has stopped. A member that
+    /// falls silent is noticed within six seconds.
+    public var isStale: Bool { contents.isStale }
+
     /// Yields the contents now and after each change. May skip intermediate states.
     public var snapshots: ConcordSequence<CacheSnapshot> {
-        ConcordSequence { Source(cache: self) }
+        ConcordSequence { Source(cache: self, freshness: $0) }
     }
 
     /// Waits until the cache includes a write, so that a process can read its own writes.
@@ -89,14 +93,22 @@ public final class Cache: Sendable {
 
     private struct Source: ElementSource {
         let cache: Cache
+        var freshness: Freshness
         var seen: UInt64 = 0
 
         mutating func next() async throws(ConcordError) -> CacheSnapshot {
-            await cache.contents.waitForUpdate(after: seen)
-            if Task.isCancelled { throw .taskCancelled }
-            let current = try cache.contents.current()
-            seen = current.updatesCount
-            return current.snapshot
+            while true {
+                if Task.isCancelled { throw .taskCancelled }
+                let current = try cache.contents.current()
+                guard current.updatesCount == seen else {
+                    seen = current.updatesCount
+                    freshness.noteCurrent()
+                    return current.snapshot
+                }
+                if current.isStale { freshness.noteStale() } else { freshness.noteCurrent() }
+                freshness.report()
+                await cache.contents.waitForUpdate(after: seen, isStale: current.isStale)
+            }
         }
     }
 }
@@ -106,16 +118,24 @@ private final class CacheContents: Sendable {
     private struct State {
         var snapshot = CacheSnapshot()
         var updatesCount: UInt64 = 0
+        var isStale = false
         var failure: ConcordError?
         var waiters: [OneShot] = []
     }
 
     private let state = Mutex(State())
 
-    func current() throws(ConcordError) -> (snapshot: CacheSnapshot, updatesCount: UInt64) {
+    var isStale: Bool { state.withLock { $0.isStale || $0.failure != nil } }
+
+    func setStale(_ isStale: Bool) {
+        state.withLock { $0.isStale = isStale }
+        wakeWaiters()
+    }
+
+    func current() throws(ConcordError) -> (snapshot: CacheSnapshot, updatesCount: UInt64, isStale: Bool) {
         let state = state.withLock { $0 }
         if let failure = state.failure { throw failure }
-        return (state.snapshot, state.updatesCount)
+        return (state.snapshot, state.updatesCount, state.isStale)
     }
 
     /// - Returns: whether the cache is still within its limit.
@@ -136,12 +156,14 @@ private final class CacheContents: Sendable {
         wakeWaiters()
     }
 
-    /// Also returns when the cache fails or the task is cancelled.
-    func waitForUpdate(after updatesCount: UInt64) async {
+    /// Also returns when `isStale` no longer holds, the cache fails or the task is cancelled.
+    func waitForUpdate(after updatesCount: UInt64, isStale: Bool) async {
         while !Task.isCancelled {
             let signal = OneShot()
             let mustWait = state.withLock { state in
-                guard state.updatesCount == updatesCount, state.failure == nil else { return false }
+                guard state.updatesCount == updatesCount, state.isStale == isStale, state.failure == nil else {
+                    return false
+                }
                 state.waiters.append(signal)
                 return true
             }

@@ -18,6 +18,7 @@ final class InstanceTable: Sendable {
     private struct State {
         var entries: [Entry] = []
         var isReady = false
+        var isStale = true
         var turn: UInt64 = 0
         var waiters: [UInt64: ListContinuation] = [:]
         var nextWaiter: UInt64 = 0
@@ -34,6 +35,11 @@ final class InstanceTable: Sendable {
 
     var isReady: Bool { state.withLock { $0.isReady } }
 
+    var isStale: Bool {
+        get { state.withLock { $0.isStale } }
+        set { state.withLock { $0.isStale = newValue } }
+    }
+
     /// Replaces the instance list. An empty list leaves the known instances in place.
     func update(_ list: [ServiceInstance]) {
         let waiters = state.withLock { state in
@@ -46,6 +52,7 @@ final class InstanceTable: Sendable {
                 }
             }
             state.isReady = true
+            state.isStale = false
             defer { state.waiters = [:] }
             return state.waiters.sorted { $0.key < $1.key }.map(\.value)
         }
@@ -59,6 +66,7 @@ final class InstanceTable: Sendable {
     /// Fails the tasks that are waiting for the first instance list.
     func fail(_ error: ConcordError) {
         let waiters = state.withLock { state in
+            state.isStale = true
             defer { state.waiters = [:] }
             return state.waiters.sorted { $0.key < $1.key }.map(\.value)
         }

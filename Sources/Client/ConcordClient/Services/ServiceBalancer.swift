@@ -28,6 +28,10 @@ public final class ServiceBalancer: Sendable {
         follower.cancel()
     }
 
+    /// Whether changes of the list may be missing: before it is first read, and during an outage or a refusal. A member
+    /// that falls silent is noticed within six seconds.
+    public var isStale: Bool { table.isStale }
+
     /// Runs `body` with a selected instance. If `body` throws, that instance is avoided for a while.
     /// - Parameter attempts: the maximum number of instances to try in turn while `body` throws.
     /// - Throws: the last error thrown by `body`; `notFound` if no instance is known; `closed` after `shutdown`; or the
@@ -65,7 +69,7 @@ public final class ServiceBalancer: Sendable {
     ) async {
         while !Task.isCancelled {
             do throws(ConcordError) {
-                for try await list in instances {
+                for try await list in instances.onStale({ table.isStale = $0 }) {
                     table.update(list)
                     guard list.isEmpty, table.hasOther(than: []) else { continue }
                     let hidden = try await executor.allInstances(of: service).instances.map(ServiceRegistration.init)

@@ -20,7 +20,7 @@ extension ConcordClient {
     /// loss, subscribe again from the error's `offset`.
     public func messages(of topic: String, from start: TopicStart = .next) -> ConcordSequence<TopicMessage> {
         let (executor, cluster) = (executor, executor.known.id)
-        return ConcordSequence { MessageSource(executor, topic: topic, from: start, of: cluster) }
+        return ConcordSequence { MessageSource(executor, topic: topic, from: start, of: cluster, $0) }
     }
 
     /// Reads up to `limit` retained messages, at most 1,000, without waiting for new ones.

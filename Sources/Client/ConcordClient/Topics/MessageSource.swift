@@ -13,8 +13,12 @@ struct MessageSource: ElementSource {
     private var hasBegun = false
     /// Whether the current stream has sent its opening line, which even a member that ends it at once does.
     private var hasOpened = false
+    private var freshness: Freshness
 
-    init(_ executor: RequestExecutor, topic: String, from start: TopicStart, of cluster: String?) {
+    init(
+        _ executor: RequestExecutor, topic: String, from start: TopicStart, of cluster: String?, _ freshness: Freshness
+    ) {
+        self.freshness = freshness
         self.executor = executor
         self.topic = topic
         position = start
@@ -26,6 +30,7 @@ struct MessageSource: ElementSource {
         let deadline = executor.environment.now() + executor.options.timeout
         while true {
             if Task.isCancelled { throw ConcordError(.cancelled, detail: "the task was cancelled") }
+            freshness.report()
             let interruption: ConcordError
             switch try await openStream().next() {
             case .ended(let result):
@@ -37,9 +42,12 @@ struct MessageSource: ElementSource {
                     ? (try? TopicLine(line)) ?? .end(reason: "a line cannot be decoded") : try TopicLine(line)
                 {
                 case .message(let offset, let revision, let value):
+                    if revision >= stream?.startRevision ?? 0 { freshness.noteCurrent() }
                     advance(to: offset &+ 1)
                     return TopicMessage(offset: offset, revision: revision, value: ConcordValue(value))
                 case .progress(let next, _):
+                    // The opening line comes before the messages that were missed.
+                    if hasOpened || !hasBegun { freshness.noteCurrent() }
                     advance(to: next)
                     continue
                 case .unknown: continue
@@ -50,6 +58,7 @@ struct MessageSource: ElementSource {
             }
             stream = nil
             hasOpened = false
+            freshness.noteStale()
             let wereAllAsked = pace.failures + 1 >= executor.ring.count
             if !hasBegun, wereAllAsked, executor.environment.now() >= deadline { throw interruption }
             try await executor.pause(&pace, retrying: "a subscription", after: interruption)
@@ -96,8 +105,9 @@ struct MessageSource: ElementSource {
         var target = try RequestTarget(topic: topic)
         target.add("from", position.text)
         target.add("follow")
+        let silence = freshness.pace(&target)
         let request = TransportRequest(method: "GET", target: target.text).meant(for: cluster)
-        let opened = LineStream(executor, request, to: executor.ring[pace.member])
+        let opened = LineStream(executor, request, to: executor.ring[pace.member], patience: silence)
         stream = opened
         return opened
     }
@@ -112,7 +122,7 @@ struct MessageSource: ElementSource {
             return ConcordError(.timeout, detail: "a member ended the stream")
         case .success(let reply):
             let problem = ReplyProblem(reply, isRead: true)
-            guard problem.mayBeRetried || problem.error.code == .otherCluster || hasBegun && problem.error.isRefusal
+            guard problem.mayBeRetried || problem.error.code == .otherCluster || hasBegun && problem.error.mayPassInView
             else {
                 throw problem.error
             }

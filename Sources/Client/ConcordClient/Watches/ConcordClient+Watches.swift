@@ -11,12 +11,16 @@ extension ConcordClient {
         _ path: String, _ scope: WatchScope = .node, after revision: UInt64? = nil
     ) -> ConcordSequence<WatchUpdate> {
         let (executor, cluster) = (executor, executor.known.id)
-        return ConcordSequence { WatchSource(executor, path: path, scope: scope, after: revision, of: cluster) }
+        return ConcordSequence { WatchSource(executor, path: path, scope: scope, after: revision, of: cluster, $0) }
     }
 
     /// Yields a node, or `nil` if it does not exist, initially and after each change. May skip intermediate states.
+    ///
+    /// Up to a hundred such sequences of a client share one connection.
     public func values(of path: String) -> ConcordSequence<ConcordNode?> {
-        latest(missing: .some(nil)) { () throws(ConcordError) in
+        let key = FollowedKey<ConcordNode?>(path, keyStreams) { $0?.revision }
+        return latest(missing: .some(nil), key: executor.transport.streamsReplies ? key : nil) {
+            () throws(ConcordError) in
             try RequestTarget(node: path)
         } decode: { reply throws(ConcordError) in
             ConcordNode(try reply.decode(NodeDocument.self))
@@ -33,17 +37,17 @@ extension ConcordClient {
         }
     }
 
-    /// Returns a sequence that long-polls `target` for its latest state.
+    /// Returns a sequence that follows the latest state of `target`.
     func latest<Element: Equatable & Sendable>(
-        missing: Element? = nil, _ target: () throws(ConcordError) -> RequestTarget,
+        missing: Element? = nil, key: FollowedKey<Element>? = nil, _ target: () throws(ConcordError) -> RequestTarget,
         decode: @escaping @Sendable (TransportReply) throws(ConcordError) -> Element
     ) -> ConcordSequence<Element> {
         let executor = executor
         do throws(ConcordError) {
             let target = try target()
-            return ConcordSequence { LatestSource(executor, target, missing: missing, decode: decode) }
+            return ConcordSequence { LatestSource(executor, target, missing: missing, key: key, $0, decode: decode) }
         } catch {
-            return ConcordSequence { FailedSource(error: error) }
+            return ConcordSequence { _ in FailedSource(error: error) }
         }
     }
 }

@@ -13,19 +13,20 @@ final class LineStream: Sendable {
     private let served = KnownCluster()
     private let download: Task<Void, Never>
 
-    init(_ executor: RequestExecutor, _ request: TransportRequest, to endpoint: ConcordEndpoint) {
+    /// - Parameter patience: the silence after which the stream ends.
+    init(_ executor: RequestExecutor, _ request: TransportRequest, to endpoint: ConcordEndpoint, patience: Duration) {
         let (lines, served) = (lines, served)
         // The task is detached because the stream outlives the opening call and must not inherit its lease scope.
         download = Task.detached {
             do throws(TransportFailure) {
                 let reply = try await executor.transport.download(
-                    executor.known.shunningAncestors(request), to: endpoint,
-                    patience: .milliseconds(ClientLimits.watchSilenceMilliseconds)
+                    executor.known.shunningAncestors(request), to: endpoint, patience: patience
                 ) { part in
                     switch part {
                     case .bytes(let bytes): return lines.append(bytes, mayBlock: executor.environment.usesThreads)
                     case .head(let head):
                         served.note(head)
+                        lines.startRevision.store(head.position.revision, ordering: .relaxed)
                         executor.known.note(head)
                         return true
                     }
@@ -45,6 +46,9 @@ final class LineStream: Sendable {
 
     /// The cluster that the lines come from, if it has named itself.
     var cluster: String? { served.id }
+
+    /// The member's revision when the stream began. A reader that resumes an earlier one has caught up there.
+    var startRevision: UInt64 { lines.startRevision.load(ordering: .relaxed) }
 
     /// Returns the next line. Once the stream has ended, every call returns `.ended`.
     func next() async -> Event {
@@ -68,6 +72,7 @@ private final class LineQueue: Sendable {
         var hasEvent: Bool { position < lines.count || end != nil }
     }
 
+    let startRevision = Atomic<UInt64>(0)
     private let state = Mutex(State())
     private let spaceAvailable = DispatchSemaphore(value: 0)
 

@@ -22,12 +22,16 @@ struct WatchSource: ElementSource {
     private var stateBytes = 0
     /// How long an outage may delay the first message; `nil` for no limit.
     var patience: Duration?
+    private var freshness: Freshness
 
     init(
-        _ executor: RequestExecutor, path: String, scope: WatchScope, after revision: UInt64?, of cluster: String? = nil
+        _ executor: RequestExecutor, path: String, scope: WatchScope, after revision: UInt64?,
+        of cluster: String? = nil,
+        _ freshness: Freshness
     ) {
         self.executor = executor
         self.path = path
+        self.freshness = freshness
         self.scope =
             switch scope {
             case .node: .node
@@ -45,6 +49,7 @@ struct WatchSource: ElementSource {
         let start = executor.environment.now()
         while true {
             if Task.isCancelled { throw ConcordError(.cancelled, detail: "the task was cancelled") }
+            freshness.report()
             let stream = try openStream()
             switch await stream.next() {
             case .line(let line):
@@ -74,6 +79,7 @@ struct WatchSource: ElementSource {
         stream = nil
         let wereAllAsked = pace.failures + 1 >= executor.ring.count
         if !hasBegun, wereAllAsked, let patience, executor.environment.now() - start >= patience { throw error }
+        freshness.noteStale()
         try await executor.pause(&pace, retrying: "the watch of \(path)", after: error)
     }
 
@@ -89,12 +95,13 @@ struct WatchSource: ElementSource {
             throw ConcordError(.invalidPath, detail: error.detail, path: path)
         }
         target.add("scope", scope.rawValue)
+        let silence = freshness.pace(&target)
         if let known { target.add("after", "\(known)") } else { target.add("initial") }
         nodes = []
         stateBytes = 0
         changes = []
         let request = TransportRequest(method: "GET", target: target.text).meant(for: known == nil ? nil : cluster)
-        let opened = LineStream(executor, request, to: executor.ring[pace.member])
+        let opened = LineStream(executor, request, to: executor.ring[pace.member], patience: silence)
         stream = opened
         return opened
     }
@@ -110,6 +117,7 @@ struct WatchSource: ElementSource {
         case .synced(let revision):
             guard known == nil else { break }
             noteSuccess()
+            freshness.noteCurrent()
             known = revision
             defer { nodes = [] }
             return .state(nodes, revision: revision)
@@ -118,14 +126,18 @@ struct WatchSource: ElementSource {
             guard events.revision > known ?? 0 else { break }
             changes += events.events.map(NodeChange.init)
             guard events.isLast else { break }
+            if events.revision >= stream?.startRevision ?? 0 { freshness.noteCurrent() }
             known = events.revision
             defer { changes = [] }
             return .changes(changes, revision: events.revision)
         case .progress(let revision):
             noteSuccess()
-            if let known { self.known = max(known, revision) }
+            guard let known else { break }
+            self.known = max(known, revision)
+            freshness.noteCurrent()
         case .end(let reason, let revision):
             stream = nil
+            freshness.noteStale()
             // After `forbidden`, a newer token may have the right.
             if reason == "stopping" || reason == "forbidden" {
                 if let known { self.known = max(known, revision) }
@@ -168,7 +180,7 @@ struct WatchSource: ElementSource {
             } else if problem.error.code == .otherCluster {
                 let detail = "the watch of \(path) has a gap: the cluster was rebuilt or restored"
                 try restartAfterGap(ConcordError(.compacted, detail: detail, path: path))
-            } else if !problem.mayBeRetried, !(hasBegun && problem.error.isRefusal) {
+            } else if !problem.mayBeRetried, !(hasBegun && problem.error.mayPassInView) {
                 throw problem.error
             }
             return problem.error

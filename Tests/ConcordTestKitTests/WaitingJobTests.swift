@@ -9,7 +9,7 @@ import Testing
     private let daily = RunCalendar(cron: "0 7 * * *")
 
     @Test(arguments: [false, true])
-    func `waiting processes run each occurrence once, and with retries each tries a failing one once`(retries: Bool)
+    func `waiting processes run each occurrence once, and repeat a failed one only with retries`(retries: Bool)
         async throws
     {
         try await JobDriver.run(members: 3) { job in
@@ -25,7 +25,9 @@ import Testing
                     } _: { run in
                         days.withLock { $0.append(String((run.occurrence ?? "").dropFirst(8).prefix(2))) }
                         try await job.cluster.wait(.seconds(1))
-                        if run.occurrence == "2030-03-05T07:00" { throw JobDriver.Failure() }
+                        if run.occurrence == "2030-03-05T07:00", errorsCount.withLock({ $0 }) < 4 {
+                            throw JobDriver.Failure()
+                        }
                     }
                 }
             }
@@ -35,8 +37,8 @@ import Testing
                 try await job.cluster.wait(.seconds(15))
                 leader.restart()
             }
-            #expect(days.withLock { $0 } == (retries ? ["04", "05", "05", "05", "06"] : ["04", "05", "06"]))
-            #expect(errorsCount.withLock { $0 } == (retries ? 3 : 1))
+            #expect(days.withLock { $0 } == ["04"] + Array(repeating: "05", count: retries ? 5 : 1) + ["06"])
+            #expect(errorsCount.withLock { $0 } == (retries ? 4 : 1))
             loops[0].cancel()
             #expect(await outcomeText { try await loops[0].value } == "cancelled")
         }

@@ -90,7 +90,7 @@ extension ConcordClient {
     }
 
     /// Acquires the lock under its own lease. If the lease is lost while waiting, rejoins the queue with a new one.
-    private func claim(
+    func claim(
         _ path: String, _ value: ConcordValue?, _ ttl: Duration, wait: Duration?, triesOnce: Bool
     ) async throws(ConcordError) -> ConcordLock? {
         try checkMayClaim(path)

@@ -81,23 +81,60 @@ extension ConcordClient {
 
     /// Waits for each occurrence of a calendar, and runs `body` under the lock unless another client has started it.
     ///
-    /// It goes on until the task is cancelled, also after a failed run, an outage, a full state or a wrong clock. It
-    /// tries each occurrence once.
+    /// It goes on until the task is cancelled or the stop is requested, also after a failed run, an outage, a full
+    /// state or a wrong clock. Once the cluster has answered, it also outlasts refusals. Waiting writes nothing.
     /// - Parameters:
-    ///   - retries: whether to take over an occurrence whose runs on other clients have failed or were lost.
+    ///   - retries: whether to run again after a run that has failed or was lost, here or on another client. The pause
+    ///     after a run of its own doubles from a second to a minute, while the occurrence is not too late to start.
+    ///   - stop: once it is requested, the call returns. A run that has begun goes on until then, and can succeed.
     ///   - onError: gets the errors of `body`, and those of the cluster after which the call goes on.
-    /// - Throws: `cancelled`; or an error that will not pass, such as `invalidRequest` or `forbidden`.
+    /// - Throws: `cancelled`; `closed`; or a mistake at the start, such as `invalidRequest` or `forbidden`.
     public func runEach(
         _ path: String, on calendar: RunCalendar, retries: Bool = false, ttl: Duration = .seconds(150),
-        isolation: isolated (any Actor)? = #isolation, onError: (any Error) -> Void = { _ in },
-        _ body: (ConcordRun) async throws -> Void
+        stop: ConcordStop? = nil, isolation: isolated (any Actor)? = #isolation,
+        onError: (any Error) -> Void = { _ in }, _ body: (ConcordRun) async throws -> Void
     ) async throws {
         var job = try JobRequest(path, on: calendar)
         job.retries = retries
         job.ttl = ttl
+        job.stop = stop
+        try await runEach(job, isolation: isolation, onError: onError, body)
+    }
+
+    /// Runs `body` under the lock in each period, such as `.every(.seconds(30))`, unless another client has started it.
+    ///
+    /// The rules are those of the method with a calendar. It asks once in each period, and retries until the period ends.
+    public func runEach(
+        _ path: String, oncePer period: RunPeriod, retries: Bool = false, ttl: Duration = .seconds(10),
+        stop: ConcordStop? = nil, isolation: isolated (any Actor)? = #isolation,
+        onError: (any Error) -> Void = { _ in }, _ body: (ConcordRun) async throws -> Void
+    ) async throws {
+        var job = try JobRequest(path, oncePer: period)
+        job.retries = retries
+        job.ttl = ttl
+        job.stop = stop
+        try await runEach(job, isolation: isolation, onError: onError, body)
+    }
+
+    private func runEach(
+        _ job: JobRequest, isolation: isolated (any Actor)?, onError: (any Error) -> Void,
+        _ body: (ConcordRun) async throws -> Void
+    ) async throws {
         var runs = RunSequence(self, job)
         while true {
-            let run = try await runs.next(isolation: isolation, onError: onError)
+            let run: ConcordRun
+            do throws(ConcordError) {
+                run = try await runs.next(isolation: isolation) { error in
+                    if let error = error as? ConcordError, error.isRefusal {
+                        executor.events.retrying(
+                            "the job \(job.path)", at: executor.ring[executor.ring.first], after: error)
+                    }
+                    onError(error)
+                }
+            } catch {
+                guard error.code == .cancelled, job.stop?.isRequested == true else { throw error }
+                return try await finishStop()
+            }
             do {
                 try await perform(run, isolation: isolation) { try await body($0) }
             } catch {
@@ -172,6 +209,8 @@ extension ConcordClient {
         let document = RunFinishRequest(
             lease: lock.lease.id, token: UInt64(lock.token.rawValue), succeeded: hasReturned && run.exitCode ?? 0 == 0,
             exitCode: run.exitCode)
+        // A refusal gets one TTL to pass, because the lease may be renewed for ever.
+        let refusalsEnd = executor.environment.now() + lock.lease.kept.ttl
         // A task of its own is not cancelled with the caller, but ends with the scope.
         await Task {
             while true {
@@ -179,12 +218,13 @@ extension ConcordClient {
                     let target = try RequestTarget("/v1/schedules", path: lock.path).text
                     let request = TransportRequest.json("PATCH", target, JSONDocument.encode(document))
                     _ = try await executor.run(RequestExecutor.Call(request: request, isWrite: true))
+                    run.hasSucceeded = document.succeeded
                     return
                 } catch {
-                    guard error.isOutage else {
+                    guard error.isOutage || error.isTurnedAway && executor.environment.now() < refusalsEnd else {
                         return lock.lease.kept.lose(because: "the result could not be recorded: \(error.detail)")
                     }
-                    await executor.environment.sleep(.milliseconds(ClientLimits.outagePauseMilliseconds))
+                    await executor.environment.sleep(error.pauseBeforeRetry)
                 }
             }
         }.value

@@ -14,6 +14,10 @@ package struct JobRequest: Sendable {
     package var onAnswer: @Sendable (RunStartDocument) -> Void = { _ in }
     /// Is told that a request has found the cluster unavailable, and that the wait for it goes on.
     package var onOutage: @Sendable (ConcordError) -> Void = { _ in }
+    /// Ends every wait with `cancelled`, but no request that may start a run.
+    var stop: ConcordStop?
+    /// Whether a calendar is asked without a lease first, so that nothing is written while no run is due.
+    var looksFirst = false
 
     package init(_ path: String, oncePer period: RunPeriod) throws(ConcordError) {
         self.path = path
@@ -47,67 +51,6 @@ package struct JobRequest: Sendable {
             }
             awaited = answer.occurrence
             try await client.pause(for: .milliseconds(answer.waitMilliseconds ?? 0))
-        }
-    }
-}
-
-/// Waits for the occurrences of a calendar, and starts those that no other caller has started.
-package struct RunSequence {
-    private let client: ConcordClient
-    private let job: JobRequest
-    /// The occurrence of this caller's latest run, which it does not try again.
-    private var latest: Int64?
-    private var hasBeenAnswered = false
-
-    package init(_ client: ConcordClient, _ job: JobRequest) {
-        self.client = client
-        self.job = job
-    }
-
-    /// - Parameter onError: gets the errors after which the wait goes on.
-    /// - Returns: a run, which the caller must pass to `ConcordClient.perform`.
-    package mutating func next(
-        isolation: isolated (any Actor)? = #isolation, onError: (any Error) -> Void
-    ) async throws(ConcordError) -> ConcordRun {
-        while true {
-            var pause = ClientLimits.calendarErrorPause
-            do throws(ConcordError) {
-                let (run, answer) = try await job.ask(client, after: latest)
-                hasBeenAnswered = true
-                if let run {
-                    latest = answer?.periodStartMilliseconds
-                    return run
-                }
-                if answer?.outcome != .blocked {
-                    pause = .milliseconds(answer?.waitMilliseconds ?? 0)
-                } else if answer?.waitMilliseconds != 0 {
-                    // The wait for the lock is over, so the next occurrence may be due.
-                    pause = .seconds(1)
-                }
-            } catch {
-                let mayPass = error.isTransient || error.isLackOfRoom || error.code == .conflict
-                guard mayPass || hasBeenAnswered && error.isRefusal else { throw error }
-                try LeaseScope.requireValid()
-                onError(error)
-            }
-            try await client.pause(for: pause)
-        }
-    }
-}
-
-extension ConcordClient {
-    /// Waits for a time of the calendar. It returns sooner to let the caller ask again, and if the wall clock jumps.
-    fileprivate func pause(for duration: Duration) async throws(ConcordError) {
-        let environment = executor.environment
-        func drift() -> Duration? { environment.wallMilliseconds().map { .milliseconds($0) - environment.now() } }
-        let far = ClientLimits.calendarPauseMax
-        let longest = min(max(duration - far, ClientLimits.calendarNearPause), far)
-        let end = environment.now() + min(max(duration, .milliseconds(1)), longest)
-        let first = drift()
-        while case let left = end - environment.now(), left > .zero {
-            await environment.sleep(min(left, .seconds(1)))
-            if Task.isCancelled { throw .taskCancelled }
-            if let first, let drift = drift(), max(drift - first, first - drift) > .seconds(1) { return }
         }
     }
 }

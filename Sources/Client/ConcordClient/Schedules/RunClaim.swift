@@ -5,13 +5,15 @@ import ConcordModel
 ///
 /// One request both takes the lock and records the run. If somebody else holds the lock, the claim joins its queue,
 /// and asks again as the holder.
-struct RunClaim {
+struct RunClaim: Sendable {
     private let client: ConcordClient
     private let path: String
     private let timetable: Timetable
     private var request: RunStartRequest
     private let ttl: Duration
     private let onOutage: @Sendable (ConcordError) -> Void
+    private let stop: ConcordStop?
+    private let looksFirst: Bool
     private var patience: WaitPatience
     /// The end of the caller's wait or, if that is sooner, of the time in which the run can start.
     private var lockDeadline: Duration?
@@ -30,6 +32,8 @@ struct RunClaim {
         timetable = job.timetable
         ttl = job.ttl
         onOutage = job.onOutage
+        stop = job.stop
+        looksFirst = job.looksFirst
         request = RunStartRequest(timetable, retries: job.retries)
         request.named = job.named
         request.afterMilliseconds = after
@@ -44,11 +48,14 @@ struct RunClaim {
     private var hasTimeLeft: Bool { deadline.map { now < $0 } ?? false }
 
     mutating func run() async throws(ConcordError) -> ConcordRun? {
+        if looksFirst, await findsNothingDue() { return nil }
         while true {
             try LeaseScope.requireValid()
             let lease: KeptLease
             do {
-                lease = try await takeLease()
+                lease = try await ConcordStop.cancelling(at: stop) { [self] () throws(ConcordError) in
+                    try await takeLease()
+                }
             } catch {
                 if error.isLackOfRoom, await findsNothingDue() { return nil }
                 // A lease that nobody knows of starts nothing.
@@ -81,10 +88,15 @@ struct RunClaim {
 
     /// Asks without a lease, which starts nothing and needs no room in the state.
     private mutating func findsNothingDue() async -> Bool {
-        guard timetable.calendar != nil, request.named == nil, let start = try? await send(under: nil) else {
+        guard timetable.calendar != nil, request.named == nil else { return false }
+        do throws(ConcordError) {
+            let start = try await send(under: nil)
+            // A call that is blocked and told not to wait has enough others before it.
+            return start.outcome != .blocked || start.waitMilliseconds == 0
+        } catch {
+            if error.isOutage { onOutage(error) }
             return false
         }
-        return start.outcome == .skipped || start.outcome == .early
     }
 
     private mutating func run(under lease: KeptLease) async throws(ConcordError) -> ConcordRun? {
@@ -126,7 +138,7 @@ struct RunClaim {
         let claim = PendingClaim(
             executor: client.executor, path: path, value: nil, lease: lease, deadline: deadline, triesOnce: false)
         do {
-            return try await claim.run()
+            return try await ConcordStop.cancelling(at: stop) { () throws(ConcordError) in try await claim.run() }
         } catch {
             guard error.code == .lockTimeout else { throw error }
             return nil
@@ -135,8 +147,11 @@ struct RunClaim {
 
     /// A lease that has started a run gets the same answer again, so an unknown outcome is pursued while it lives.
     private mutating func ask(under lease: KeptLease) async throws(ConcordError) -> RunStartDocument {
+        // A refusal gets one TTL to pass, because the lease may be renewed for ever.
+        let refusalsEnd = now + ttl
         while true {
             guard !lease.isLost else { throw lease.expired() }
+            if !mayHaveStarted, stop?.isRequested == true { throw .taskCancelled }
             do throws(ConcordError) {
                 let start = try await send(under: lease)
                 mayHaveStarted = false
@@ -146,9 +161,10 @@ struct RunClaim {
                     mayHaveStarted = true
                     lease.preventReuse()
                 }
-                guard error.isOutage, mayHaveStarted || hasTimeLeft else { throw error }
+                let mayPass = error.isOutage || mayHaveStarted && error.isTurnedAway && now < refusalsEnd
+                guard mayPass, mayHaveStarted || hasTimeLeft else { throw error }
                 onOutage(error)
-                await client.executor.environment.sleep(.milliseconds(ClientLimits.outagePauseMilliseconds))
+                await client.executor.environment.sleep(error.pauseBeforeRetry)
                 if Task.isCancelled { throw .taskCancelled }
             }
         }
@@ -161,9 +177,11 @@ struct RunClaim {
         request.lease = lease?.id
         request.timeMilliseconds = executor.environment.wallMilliseconds()
         let call = RequestExecutor.Call(
-            request: .json("POST", target, JSONDocument.encode(request)), isWrite: true,
-            lease: lease)
-        var start = try await executor.run(call).decodeAfterWrite(RunStartDocument.self)
+            request: .json("POST", target, JSONDocument.encode(request)), isWrite: lease != nil, lease: lease)
+        let reply = try await ConcordStop.cancelling(at: lease == nil ? stop : nil) { () throws(ConcordError) in
+            try await executor.run(call)
+        }
+        var start = try reply.decodeAfterWrite(RunStartDocument.self)
         start.conflict = start.conflict ?? answer?.conflict
         start.passedOver = start.passedOver ?? answer?.passedOver
         answer = start
@@ -174,4 +192,9 @@ struct RunClaim {
 extension ConcordError {
     /// Whether the state or one of its tables is full.
     var isLackOfRoom: Bool { code == .noSpace || code == .limitExceeded }
+
+    /// The pause before a run's request is sent again, after an outage or a refusal.
+    var pauseBeforeRetry: Duration {
+        isOutage ? .milliseconds(ClientLimits.outagePauseMilliseconds) : ClientLimits.refusalPause
+    }
 }

@@ -49,6 +49,7 @@ public final class ConcordRun: Sendable {
     /// How long before its period the run was granted.
     let lead: Duration
     private let code = Mutex<Int?>(nil)
+    private let success = Mutex(false)
 
     init(_ lock: ConcordLock, _ start: RunStartDocument) {
         self.lock = lock
@@ -63,6 +64,12 @@ public final class ConcordRun: Sendable {
     package var exitCode: Int? {
         get { code.withLock { $0 } }
         set { code.withLock { $0 = newValue } }
+    }
+
+    /// Whether the cluster has recorded a success.
+    var hasSucceeded: Bool {
+        get { success.withLock { $0 } }
+        set { success.withLock { $0 = newValue } }
     }
 }
 

@@ -27,7 +27,7 @@ extension ToolDeclaration {
         help:
             "With --cron or --once-per, keep the schedule at PATH/NAME, so that jobs with other names can share the lock."
     )
-    static let repeats = Switch("repeat", help: "With --cron, stay and run the command at each time, without cron.")
+    static let repeats = Switch("repeat", help: "With --cron or --once-per, stay and run the command each time.")
     static let namedTime = OptionalFlag(
         "for", .text.named("TIME"),
         help: "With --cron or --once-per, make up for the run of a past time, such as 2026-03-04T07:00. It is refused "
@@ -130,14 +130,14 @@ extension Tool {
             parsed[ToolDeclaration.repeats], parsed[ToolDeclaration.namedTime] != nil,
             parsed[ToolDeclaration.unscheduled],
         ]
-        let needsCron = parsed[ToolDeclaration.cronZone] != nil || parsed[ToolDeclaration.late] != nil || modes[0]
+        let needsCron = parsed[ToolDeclaration.cronZone] != nil || parsed[ToolDeclaration.late] != nil
         let mistakes = [
             (hasCron && hasPeriod, "give either --cron or --once-per"),
             (!hasPeriod && parsed[ToolDeclaration.periodOffset] != nil, "--offset needs --once-per"),
-            (!hasCron && needsCron, "--zone, --late and --repeat need --cron"),
+            (!hasCron && needsCron, "--zone and --late need --cron"),
             (
                 !hasCron && !hasPeriod && (parsed[ToolDeclaration.retry] || modes.contains(true)),
-                "--retry, --for and --unscheduled need --cron or --once-per"
+                "--retry, --repeat, --for and --unscheduled need --cron or --once-per"
             ),
             (!hasCron && !hasPeriod && parsed[ToolDeclaration.jobName] != nil, "--name needs --cron or --once-per"),
             (
@@ -178,7 +178,7 @@ extension Tool {
         var runs = RunSequence(client, job)
         while true {
             let run = try await runs.next { reporter.say("\(($0 as? ConcordError)?.translated ?? $0)") }
-            let subject = "the run of \(job.path) for \(run.occurrence ?? "")"
+            let subject = "the run of \(job.path) for \(run.occurrence ?? run.period.start.ISO8601Format())"
             do {
                 let ending = try await client.perform(run) { try await perform($0) }
                 if let code = run.exitCode, code != 0 { reporter.say("\(subject) has failed with code \(code)") }

@@ -36,6 +36,19 @@ import Testing
         #expect(try result.get() == 17 && runs == [.succeeded] && cluster.count(line) == 13)
     }
 
+    @Test func `a start whose answer is lost is pursued through a refusal`() async throws {
+        let count = Mutex(0)
+        cluster.setFault { request in
+            guard request.line == "POST /v1/schedules/job" else { return nil }
+            return count.withLock { count in
+                count += 1
+                return count == 1 ? .answerLost : count <= 3 ? .answer(.problem(401, "unauthenticated")) : nil
+            }
+        }
+        let (result, runs) = try await run()
+        #expect(try result.get() == 17 && runs == [.succeeded])
+    }
+
     @Test func `a start whose outcome stays unknown is an error and not a skip`() async throws {
         let hasAsked = Mutex(false)
         cluster.setFault { request in

@@ -178,6 +178,30 @@ import Testing
         #expect(transport.sent[1].timeout > .seconds(30))
     }
 
+    @Test func `values are long-polled if a proxy refuses their shared stream`() async throws {
+        struct Proxy: ConcordTransport {
+            let base = ScriptedTransport { sent, index in
+                .success(sent.request.method == "POST" ? TransportReply(status: 405) : .node(value: "\(index)"))
+            }
+            let streamsReplies = true
+
+            func send(_ request: TransportRequest, to endpoint: ConcordEndpoint, timeout: Duration)
+                async throws(TransportFailure) -> TransportReply
+            {
+                try await base.send(request, to: endpoint, timeout: timeout)
+            }
+
+            func close() {}
+        }
+        let proxy = Proxy()
+        let client = try ConcordClient(
+            endpoints: three, transport: proxy, options: ConcordClient.Options(),
+            environment: VirtualTime().environment())
+        for try await node in client.values(of: "/a") where node?.value == "3" { break }
+        let poll = "/v1/kv/a?wait=30000ms&after=7"
+        #expect(proxy.base.sent.dropFirst().map(\.request.target) == ["/v1/watch", poll, poll])
+    }
+
     /// Returns the pauses between the first value and the second, which follows these answers.
     private func pauses(after answers: [ScriptedTransport.Answer]) async throws -> [Duration] {
         let time = VirtualTime()

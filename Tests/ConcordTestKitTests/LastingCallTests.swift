@@ -105,9 +105,11 @@ import Testing
         try await VirtualCluster.run(seed: seed) { cluster in
             let process = try cluster.process("a")
             let seen = Mutex<[Int: String]>([:])
-            func openCount() -> Int {
-                let lines = cluster.trace.filter { $0.host == "a" && $0.text.hasPrefix("#") }
-                return 2 * lines.count { $0.text.contains(" to member-") } - lines.count
+            /// The number of open requests after each one that has begun or ended.
+            func openCounts() -> [Int] {
+                cluster.trace.filter { $0.host == "a" && $0.text.hasPrefix("#") }.reduce(into: [0]) {
+                    $0.append($0[$0.count - 1] + ($1.text.contains(" to member-") ? 1 : -1))
+                }
             }
             let loops = (0..<150).map { number in
                 process.start { client in
@@ -117,7 +119,7 @@ import Testing
                 }
             }
             try await cluster.wait(.seconds(1))
-            #expect(openCount() == 2)
+            #expect(openCounts().last == 2 && openCounts().allSatisfy { $0 <= 6 })
             for number in [0, 70, 149] { try await cluster.client.put("/k\(number)", "a") }
             try await cluster.wait(.milliseconds(50))
             #expect(seen.withLock { $0 } == [0: "a", 70: "a", 149: "a"])
@@ -126,13 +128,13 @@ import Testing
             try await cluster.client.delete("/k70")
             try await cluster.wait(.seconds(7))
             #expect(seen.withLock { $0 } == [0: "b", 149: "a"])
-            #expect(openCount() == 2)
+            #expect(openCounts().last == 2)
             try await cluster.client.delete("/k0")
             try await cluster.wait(.milliseconds(50))
             #expect(seen.withLock { $0 } == [149: "a"])
             for loop in loops { loop.cancel() }
             try await cluster.wait(.seconds(1))
-            #expect(openCount() == 0)
+            #expect(openCounts().last == 0)
         }
     }
 

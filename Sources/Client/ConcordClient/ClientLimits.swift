@@ -101,6 +101,9 @@ enum ClientLimits {
     static let sharedPathBytesMax = 24_000
     /// Keys that are followed within this time are requested together.
     static let sharedWatchGathering = Duration.milliseconds(20)
+    /// So many followers of keys read at once. Another waits for its turn, but no longer than the second limit.
+    static let followerReadsMax = 4
+    static let followerReadWaitMax = Duration.seconds(1)
     /// A follower uses long polls for this long after its stream has failed to begin.
     static let sharedWatchRest = Duration.seconds(60)
     /// The maximum unread bytes buffered per watch. Beyond this, the client applies backpressure to the member.

@@ -15,6 +15,8 @@ final class KeyStreams: Sendable {
 
     private let executor: RequestExecutor
     private let streams = Mutex<[SharedKeyStream]>([])
+    /// `count` includes the reads that wait.
+    private let reads = Mutex((count: 0, waiting: [OneShot]()))
 
     init(_ executor: RequestExecutor) { self.executor = executor }
 
@@ -31,6 +33,31 @@ final class KeyStreams: Sendable {
             Task.detached { await stream.run() }
         }
         return sightings
+    }
+
+    /// Waits until few other followers read, since each read at once leaves a connection in the pool. The wait is
+    /// limited, so that an outage fails all first reads together. `endRead` must follow.
+    func beginRead() async {
+        let turn = OneShot()
+        let mustWait = reads.withLock { reads in
+            reads.count += 1
+            guard reads.count > ClientLimits.followerReadsMax else { return false }
+            reads.waiting.append(turn)
+            return true
+        }
+        guard mustWait else { return }
+        let environment = executor.environment
+        try? await environment.run(until: environment.now() + ClientLimits.followerReadWaitMax) { await turn.wait() }
+        reads.withLock { $0.waiting.removeAll { $0 === turn } }
+    }
+
+    func endRead() {
+        let next = reads.withLock { reads -> OneShot? in
+            reads.count -= 1
+            let hasRoom = reads.count - reads.waiting.count < ClientLimits.followerReadsMax
+            return hasRoom && !reads.waiting.isEmpty ? reads.waiting.removeFirst() : nil
+        }
+        next?.fire()
     }
 }
 
@@ -158,7 +185,7 @@ struct FollowedKey<Element>: Sendable {
         case noStream
     }
 
-    private let streams: KeyStreams
+    let streams: KeyStreams
     private let path: String
     private let revision: @Sendable (Element) -> UInt64?
     private var sightings: AsyncStream<KeyStreams.Sighting>?

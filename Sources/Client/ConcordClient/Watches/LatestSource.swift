@@ -75,6 +75,9 @@ struct LatestSource<Element: Equatable & Sendable>: ElementSource {
         let request = TransportRequest(method: "GET", target: target.text)
         let element: Element
         do throws(ConcordError) {
+            let streams = key?.streams
+            await streams?.beginRead()
+            defer { streams?.endRead() }
             let reply = try await executor.run(RequestExecutor.Call(request: request, isWrite: false))
             element = try decode(reply)
             known = reply.position.revision
@@ -113,6 +116,9 @@ struct LatestSource<Element: Equatable & Sendable>: ElementSource {
         let (request, timeout) = makePoll()
         let reply: TransportReply
         do throws(TransportFailure) {
+            let streams = request.waitsForChange ? nil : key?.streams
+            await streams?.beginRead()
+            defer { streams?.endRead() }
             reply = try await executor.send(request, to: executor.ring[pace.member], timeout: timeout)
         } catch {
             if error == .closed { throw ConcordError(.closed, detail: "the client was shut down") }

@@ -79,14 +79,25 @@ import Testing
         #expect(lines == ["143", "again"])
     }
 
-    @Test func `with --repeat, concord outlasts a failed run, and ends with a signal`() throws {
+    @Test func `with --repeat, concord retries a failed run, and ends with a signal`() throws {
         let lines = try run(
             """
-            concord lock --cron "0 $hour * * *" --zone Asia/Kolkata --late 20h --retry --repeat /job -- sh -c 'echo ran; exit 3' 2>errors &
+            concord lock --cron "0 $hour * * *" --zone Asia/Kolkata --late 20h --retry --repeat /job -- sh -c 'echo ran; test -e again || { touch again; exit 3; }' 2>errors &
             until grep -q 'the next run of /job is at' errors; do sleep 0.1; done
             kill $!; wait $!; echo $? $(grep -c 'has failed with code 3' errors)
             """)
-        #expect(lines == ["ran", "143 1"])
+        #expect(lines == ["ran", "ran", "143 1"])
+    }
+
+    @Test func `with --once-per and --repeat, the command runs in one period after another`() throws {
+        let lines = try run(
+            """
+            touch periods
+            concord lock --once-per 1s --repeat /job -- sh -c 'echo $CONCORD_PERIOD >>periods' 2>errors &
+            until test $(wc -l <periods) -ge 3; do sleep 0.1; done
+            kill $!; wait; head -3 periods | sort -u | wc -l
+            """)
+        #expect(lines == ["3"])
     }
 
     @Test func `with --repeat, a command that cannot be executed is refused before its time`() throws {
@@ -222,7 +233,7 @@ import Testing
             """
             for flags in '--once-per 1d --hold 5s' --retry '--offset 1h' '--once-per 1h --offset=-1h' '--once-per 32d' \\
                 '--once-per 500ms' '--once-per 1' '--once-per month --offset 28d' '--cron @daily --once-per 1d' \\
-                '--zone UTC' '--once-per 1d --repeat' '--for 2030-01-01' '--cron @daily --repeat --unscheduled' \\
+                '--zone UTC' --repeat '--for 2030-01-01' '--cron @daily --repeat --unscheduled' \\
                 '--cron @daily --hold 5s' '--cron @daily --late 1s' '--cron @reboot' '--cron @daily --zone Mars'; do
                 concord lock $flags /job -- echo ran; echo $?
             done

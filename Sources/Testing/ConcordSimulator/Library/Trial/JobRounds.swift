@@ -115,7 +115,9 @@ struct JobRounds: Sendable {
 
     private func work(_ run: ConcordRun, in number: Int, isLoop: Bool) async throws {
         let fates: [Fate] = [.succeeds, .succeeds, .succeedsInOutage, .fails, .fails, .losesLease]
-        let fate = trial.draw(fates + (isLoop ? [] : [.isInterrupted]))
+        // A loop with retries goes on until a run succeeds, which must come within its round.
+        let isLastTry = isLoop && attempts.value.count == 3
+        let fate = isLastTry ? .succeeds : trial.draw(fates + (isLoop ? [] : [.isInterrupted]))
         cluster.note("a run begins, which \(fate)")
         attempts.value.append(Attempt(process: number, run: run, began: cluster.date + leaderLead.value, fate: fate))
         try await cluster.wait(.milliseconds(trial.below(300)))
@@ -154,7 +156,8 @@ struct JobRounds: Sendable {
         for task in calls.value { endings.append(try await task.value) }
         try await disturbance?.value
         // Only two calls wait for the lock if they are over a minute late.
-        let triesCount = fault == .heldLock && !isNamed && age > 60 ? min(processes.count, 2) : processes.count
+        let callsCount = fault == .heldLock && !isNamed && age > 60 ? min(processes.count, 2) : processes.count
+        let triesCount = isLoop ? Int.max : callsCount
         try await trial.expect("the job has run after \(fault)", within: .seconds(30)) {
             let made = attempts.value
             return !made.isEmpty && (!retries || made.contains(where: \.hasSucceeded) || made.count >= triesCount)
@@ -166,7 +169,8 @@ struct JobRounds: Sendable {
         }
         let delay =
             fault == .leaderAhead ? 21 : [.nothing, .heldLock, .wrongClock].contains(fault) ? 1.5 : 10 as TimeInterval
-        try await checkRuns(for: due, from: isLoop && fault == .heldLock ? due : earliest, by: earliest + delay, fault)
+        try await checkRuns(
+            for: due, from: isLoop && fault == .heldLock ? due : earliest, by: earliest + delay, fault, isLoop: isLoop)
         try checkCallers(isLoop ? nil : endings, others: isNamed ? "conflict" : "skipped", marks: marks)
         setLeaderLead(0)
     }
@@ -223,11 +227,13 @@ struct JobRounds: Sendable {
         for one in processes { one.process.setClockOffset(.zero) }
     }
 
-    private func checkRuns(for due: Date, from earliest: Date, by latest: Date, _ fault: Fault) async throws {
+    private func checkRuns(for due: Date, from earliest: Date, by latest: Date, _ fault: Fault, isLoop: Bool)
+        async throws
+    {
         let made = attempts.value
         let story = "in \(mode) with \(fault), the runs \(made.map { "\($0.process) \($0.fate)" })"
         try trial.expect(
-            Set(made.map(\.process)).count == made.count && !made.dropLast().contains(where: \.hasSucceeded)
+            (isLoop || Set(made.map(\.process)).count == made.count) && !made.dropLast().contains(where: \.hasSucceeded)
                 && (retries || made.count == 1), "\(story) are too many")
         let name = mode == .periods ? nil : String(due.ISO8601Format().prefix(16))
         try trial.expect(
@@ -265,8 +271,8 @@ struct JobRounds: Sendable {
             try trial.expect(
                 told == expected, "in \(mode), a caller is told \(told ?? "nothing"), not \(expected ?? "")")
             let lost = processes[number].events.all(.leaseLost, since: marks[number]).map { $0.metadata["path"] }
-            try trial.expect(
-                lost == (own?.fate == .losesLease ? ["/job"] : []), "in \(mode), \(lost) is reported as lost")
+            let losses = attempts.value.filter { $0.process == number && $0.fate == .losesLease }
+            try trial.expect(lost == losses.map { _ in "/job" }, "in \(mode), \(lost) is reported as lost")
         }
     }
 

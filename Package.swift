@@ -349,7 +349,7 @@ let package = Package(
         checker("ConcordHarness", ["ConcordChecker", "ConcordCommandLine"]),
         checker(
             "ConcordTrials",
-            ["ConcordHarness", "ConcordChecker", "ConcordClient", "ConcordCommandLine", "ConcordLinux"]),
+            ["ConcordHarness", "ConcordChecker", "ConcordClient", "ConcordCommandLine", "ConcordLinux", "ConcordBytes"]),
 
         program("concordd", ["ConcordServer", "ConcordDrivers", "ConcordCommandLine", "CConcordAllocator"]),
         program("concord", ["ConcordTool", "ConcordCommandLine"]),

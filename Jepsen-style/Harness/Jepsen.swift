@@ -6,14 +6,14 @@ package enum Jepsen {
     ///   the harness must not import.
     package static func run(
         _ arguments: [String], environment: [String: String], connect: @escaping RemoteCluster.Connect,
-        trial: @Sendable (ParsedArguments) async -> CheckCommand.Outcome
+        makeTLS: @escaping TLSTerminator.Make, trial: @Sendable (ParsedArguments) async -> CheckCommand.Outcome
     ) async -> ExitCode {
         switch Program.start(JepsenDeclaration.program, arguments: arguments, environment: environment) {
         case .exit(let code): return code
         case .run(let parsed):
             let outcome =
                 switch parsed.command.first {
-                case "run": RunCommand(parsed, connect: connect).run()
+                case "run": RunCommand(parsed, connect: connect, makeTLS: makeTLS).run()
                 case "suite": SuiteCommand(parsed).run()
                 case "compare": CompareCommand(parsed).run()
                 case "list": ListCommand(parsed).run()

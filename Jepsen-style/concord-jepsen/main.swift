@@ -10,7 +10,9 @@ if let holder = LibraryHolder.parse(arguments) { exit(await holder.run()) }
 if arguments.first == "drive" { exit(await DrivenLibrary.run(Array(arguments.dropFirst()))) }
 if let worker = QueueWorker(arguments) { exit(await worker.run()) }
 let environment = ProcessInfo.processInfo.environment
-let code = await Jepsen.run(arguments, environment: environment, connect: RemoteConnections.connect) {
+let code = await Jepsen.run(
+    arguments, environment: environment, connect: RemoteConnections.connect, makeTLS: ProxyTLS.make
+) {
     await TrialCommand($0).run()
 }
 exit(Program.finish("concord-jepsen", code: code.rawValue))

@@ -4,8 +4,10 @@ import Testing
 
 @Suite struct SuiteTests {
     private static let libraryWorkloads = ["lock", "election", "register", "watch", "service"].map { "library-\($0)" }
-    private static let libraryFaults = ["library-kill", "library-pause", "library-cut", "lost-answers"]
-    private static let ofLibraries = libraryWorkloads + libraryFaults
+    private static let libraryFaults = [
+        "library-kill", "library-pause", "library-cut", "lost-answers", "late-token", "error-pages",
+    ]
+    private static let ofLibraries = libraryWorkloads + libraryFaults + ["deadlines"]
 
     private func parse(_ line: String) throws -> ParsedArguments {
         guard case .run(let parsed) = JepsenDeclaration.program.parse(line.split(separator: " ").map(String.init))
@@ -33,7 +35,9 @@ import Testing
     }
 
     @Test func `each workload of a library meets every fault of its programs and of the members`() throws {
-        #expect(SuitePlan.libraryRuns(of: "quick", seed: 1).map(\.workload) == Self.libraryWorkloads)
+        let quick = SuitePlan.libraryRuns(of: "quick", seed: 1)
+        #expect(quick.map(\.workload) == Self.libraryWorkloads + ["library-register"])
+        #expect(Set(quick.flatMap(\.nemeses)).isSuperset(of: Self.libraryFaults + ["deadlines"]))
         let full = Dictionary(grouping: SuitePlan.libraryRuns(of: "full", seed: 1), by: \.workload)
         for workload in Self.libraryWorkloads {
             let faults = Set(full[workload, default: []].flatMap(\.nemeses))
@@ -43,7 +47,17 @@ import Testing
         #expect(lines.count == full.values.joined().count && lines.allSatisfy { $0.contains("--library swift") })
     }
 
+    @Test func `a program that lists no features keeps each workload, and skips the faults that need them`() throws {
+        let outcome = SuiteCommand(try parse("suite quick --library /bin/false --dry-run")).run()
+        let runs = outcome.output.split(separator: "\n").map { $0.split(separator: " ").map(String.init) }
+        #expect(runs.map { $0[3] } == Self.libraryWorkloads)
+        for fault in ["late-token", "error-pages", "deadlines"] {
+            #expect(!outcome.output.contains(fault) && outcome.error.contains("skipped \(fault): the program's"))
+        }
+    }
+
     @Test(arguments: [
+        ("--workload library-lock --nemesis deadlines", "needs the workload 'library-register'"),
         ("--workload lock --library swift", "--library needs one of the workloads library-lock"),
         ("--workload jobs --nemesis lost-answers", "the fault 'lost-answers' needs one of the workloads"),
         ("--workload library-watch --nemesis release", "needs the workload 'jobs'"),

@@ -49,7 +49,7 @@ def read(library=None):
     """All bugs of the simulator and the servers, or those of one client library, in the order of their numbers."""
     bugs = {}
     fields = LIBRARY_FIELDS if library else FIELDS
-    for path in [HERE / "Libraries" / f"{library}.bugs"] if library else sorted(HERE.glob("*.bugs")):
+    for path in sorted(HERE.glob(f"Libraries/{library}*.bugs" if library else "*.bugs")):
         bug, field = None, None
         for line in path.read_text().splitlines():
             head = re.fullmatch(r"\[(\d+)\] (\S+)", line)

@@ -24,7 +24,8 @@ package enum RegistrationChecker {
             let services = try FollowedService.all(in: operations)
             if let violation = services.compactMap(\.violation).first { return violation }
             let coverage = coverage(of: services)
-            let losesLeases = operations.hasFault("library-cut") || operations.hasFault("library-pause")
+            let losesLeases = ["library-cut", "library-pause", "late-token", "error-pages"].contains(
+                where: operations.hasFault)
             let needs = [
                 (!services.isEmpty && services.allSatisfy(\.isSettled), "the final state of a service was not read"),
                 (coverage.followed > 0, "no follower saw a change"),

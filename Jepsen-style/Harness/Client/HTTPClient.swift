@@ -1,3 +1,5 @@
+import ConcordChecker
+
 /// Sends a request to the given member and reports the outcome. It never retries, because a history must record the
 /// effect of each individual request.
 package final class HTTPClient {
@@ -15,6 +17,11 @@ package final class HTTPClient {
             self.target = target
             self.headers = headers
             self.body = body
+        }
+
+        init(_ method: String, _ target: String, headers: [(name: String, value: String)] = [], json: HistoryValue) {
+            let type = (name: "Content-Type", value: "application/json")
+            self.init(method, target, headers: headers + [type], body: Array(json.json.utf8))
         }
 
         var bytes: [UInt8] {

@@ -1,6 +1,7 @@
+import Foundation
 import Synchronization
 
-/// A reverse proxy between clients and members, with one port for each member.
+/// A reverse proxy between clients and members, with one port for each member. It may terminate TLS.
 package final class ClientProxy: Sendable {
     package struct Counts {
         package var requests = 0
@@ -12,6 +13,13 @@ package final class ClientProxy: Sendable {
         var held = 0
         var timedOut = 0
         var idleClosed = 0
+        var errorPages = 0
+        /// The members' answers that were passed on: with 401, with a success, and with a successful registration.
+        var refusedTokens = 0
+        var successes = 0
+        var registrations = 0
+        /// The position of the member that gave the last success.
+        var lastMember: Int?
     }
 
     private struct State {
@@ -21,6 +29,7 @@ package final class ClientProxy: Sendable {
         /// If set, the next renewal begins a cut, and its answer is this late.
         var renewalDelay: Duration?
         var isImpatient = false
+        var showsErrorPages = false
         var lossPercent = 0
         var random: RunRandom
         var counts = Counts()
@@ -29,7 +38,11 @@ package final class ClientProxy: Sendable {
     /// HAProxy's `timeout server` and `timeout http-keep-alive`, scaled down to the jobs' leases.
     private static let patience = Duration.milliseconds(400)
     private static let turn = Duration.milliseconds(50)
+    private static let badGateway = "502 Bad Gateway"
+    private static let errorStatuses = [badGateway, "503 Service Unavailable", "403 Forbidden", "404 Not Found"]
 
+    private let tls: TLSTerminator?
+    private let members: [UInt16]
     private let listeners: [LoopbackSocket]
     private let state: Mutex<State>
     private let connections = Atomic(0)
@@ -37,7 +50,10 @@ package final class ClientProxy: Sendable {
     private let threads = RunThreads()
 
     /// - Parameter random: decides which answers are lost.
-    package init(to ports: [UInt16], _ random: RunRandom) throws {
+    /// - Parameter tls: if given, clients must use TLS and send a token.
+    package init(to ports: [UInt16], _ random: RunRandom, tls: TLSTerminator? = nil) throws {
+        self.tls = tls
+        members = ports
         state = Mutex(State(random: random))
         listeners = try ports.map { _ in try LoopbackSocket.listening() }
         for (listener, port) in zip(listeners, ports) { threads.start("proxy") { self.serve(listener, port) } }
@@ -72,6 +88,9 @@ package final class ClientProxy: Sendable {
     /// An impatient proxy answers slow requests with 504, and closes idle connections.
     func setImpatient(_ isImpatient: Bool) { state.withLock { $0.isImpatient = isImpatient } }
 
+    /// Ends the open streams, and answers each request with an HTML page, whose status is drawn.
+    func setErrorPages(_ showsErrorPages: Bool) { state.withLock { $0.showsErrorPages = showsErrorPages } }
+
     /// Breaks the connection of about this share of the requests, after they were forwarded.
     package func setLoss(percent: Int) { state.withLock { $0.lossPercent = percent } }
 
@@ -92,48 +111,92 @@ package final class ClientProxy: Sendable {
                 continue
             }
             connections.add(1, ordering: .relaxed)
-            threads.start("relay") { self.relay(client, to: port) }
+            threads.start("relay") { self.relay(ProxyClient(socket: client, tls: self.tls?.accept()), to: port) }
         }
     }
 
     /// Returning closes both sockets.
-    private func relay(_ client: LoopbackSocket, to port: UInt16) {
+    private func relay(_ client: ProxyClient, to port: UInt16) {
         var member: LoopbackSocket?
-        var isUnanswered = false
+        /// The first line of the request that waits for its answer.
+        var unanswered: String?
         var lastMoved = ContinuousClock.now
         while !stopping.isSet {
             var poll = SocketPoll()
-            let request = poll.add(client, reading: true)
+            let request = poll.add(client.socket, reading: true)
             let answer = member.map { poll.add($0, reading: true) }
             poll.wait(milliseconds: Int32(Self.turn / .milliseconds(1)))
             if poll.isReady(request) {
-                let transfer = client.receive()
-                let delay = lateness(of: transfer)
-                guard delay != nil || waitWhileCut(), case .moved(let bytes) = transfer else { return }
+                let bytes = client.receive()
+                let line = String(decoding: bytes?.prefix { $0 != UInt8(ascii: "\r") } ?? [], as: UTF8.self)
+                let delay = lateness(of: line)
+                guard delay != nil || waitWhileCut(), let bytes, client.send([]) else { return }
+                guard !bytes.isEmpty else { continue }
+                if tls != nil, Self.lacksToken(bytes, line: line) { return client.refuse("401 Unauthorized") }
+                let page = drawErrorPage()
+                // A request behind a 502 may have taken effect. A renewal must not, so that its lease ends.
+                if let page, page != Self.badGateway || Self.isRenewal(line) { return client.refuse(page) }
                 member = member ?? (try? HTTPClient.connect(to: port, until: .now + .seconds(1)).get())
-                guard let member else { return refuse(client, "503 Service Unavailable") }
+                guard let member else { return client.refuse("503 Service Unavailable") }
                 state.withLock { $0.counts.requests += 1 }
-                guard write(bytes, to: member), !drawsLoss(\.broken) else { return }
-                isUnanswered = delay.map { !answerLate(from: member, to: client, after: $0) } ?? true
+                guard HTTPClient.write(bytes, to: member, until: .now + .seconds(5)) == nil, !drawsLoss(\.broken)
+                else { return }
+                if let page { return client.refuse(page) }
+                let isAnswered = delay.map { answerLate(from: member, to: client, after: $0) } ?? false
+                unanswered = isAnswered ? nil : unanswered ?? line
                 lastMoved = .now
             } else if !waitWhileCut() {
                 return
+            } else if member != nil, state.withLock({ $0.showsErrorPages }) {
+                return unanswered != nil ? client.refuse(Self.badGateway) : ()
             } else if let member, let answer, poll.isReady(answer) {
                 guard case .moved(let bytes) = member.receive() else {
-                    return isUnanswered ? refuse(client, "502 Bad Gateway") : ()
+                    return unanswered != nil ? client.refuse(Self.badGateway) : ()
                 }
-                guard !drawsLoss(\.lostAnswers) else {
-                    let count = state.withLock { $0.random.oneIn(2) ? 0 : $0.random.below(bytes.count) }
-                    _ = client.send(Array(bytes.prefix(count)))
-                    return
-                }
-                guard write(bytes, to: client) else { return }
-                isUnanswered = false
+                guard passOn(bytes, to: client) else { return }
+                if let line = unanswered.take() { count(bytes, answering: line, from: port) }
                 lastMoved = .now
             } else if .now - lastMoved > Self.patience, state.withLock({ $0.isImpatient }) {
-                state.withLock { if isUnanswered { $0.counts.timedOut += 1 } else { $0.counts.idleClosed += 1 } }
-                return isUnanswered ? refuse(client, "504 Gateway Time-out") : ()
+                state.withLock { if unanswered != nil { $0.counts.timedOut += 1 } else { $0.counts.idleClosed += 1 } }
+                return unanswered != nil ? client.refuse("504 Gateway Time-out") : ()
             }
+        }
+    }
+
+    /// - Returns: `false` if the answer is lost.
+    private func passOn(_ answer: [UInt8], to client: ProxyClient) -> Bool {
+        guard drawsLoss(\.lostAnswers) else { return client.send(answer) }
+        let count = state.withLock { $0.random.oneIn(2) ? 0 : $0.random.below(answer.count) }
+        client.send(Array(answer.prefix(count)))
+        return false
+    }
+
+    private func count(_ answer: [UInt8], answering line: String, from port: UInt16) {
+        state.withLock { state in
+            if answer.starts(with: "HTTP/1.1 401".utf8) { state.counts.refusedTokens += 1 }
+            guard answer.starts(with: "HTTP/1.1 2".utf8) else { return }
+            state.counts.successes += 1
+            state.counts.lastMember = members.firstIndex(of: port)
+            if line.hasPrefix("PUT /v1/services/") { state.counts.registrations += 1 }
+        }
+    }
+
+    /// The members would serve such a request, because the harness's own have no token either.
+    private static func lacksToken(_ request: [UInt8], line: String) -> Bool {
+        guard line.hasSuffix(" HTTP/1.1"), let end = Data(request).range(of: Data("\r\n\r\n".utf8)) else {
+            return false
+        }
+        let head = String(decoding: request[..<end.lowerBound], as: UTF8.self).lowercased()
+        return Data(head.utf8).range(of: Data("\nauthorization:".utf8)) == nil
+    }
+
+    private static func isRenewal(_ line: String) -> Bool { line.contains("/keepalive") }
+
+    private func drawErrorPage() -> String? {
+        state.withLock { state in
+            guard state.showsErrorPages else { return nil }
+            state.counts.errorPages += 1
+            return Self.errorStatuses.randomElement(using: &state.random)
         }
     }
 
@@ -150,21 +213,19 @@ package final class ClientProxy: Sendable {
     }
 
     /// Begins the cut that waits for a renewal, if this is one, and returns how late its answer is to be.
-    private func lateness(of request: LoopbackSocket.Transfer) -> Duration? {
+    private func lateness(of line: String) -> Duration? {
         state.withLock { state in
-            guard state.renewalDelay != nil, case .moved(let bytes) = request,
-                String(decoding: bytes.prefix { $0 != UInt8(ascii: "\r") }, as: UTF8.self).contains("/keepalive")
-            else { return nil }
+            guard state.renewalDelay != nil, Self.isRenewal(line) else { return nil }
             state.cuts += 1
             return state.renewalDelay.take()
         }
     }
 
     /// - Returns: whether the member had answered by then.
-    private func answerLate(from member: LoopbackSocket, to client: LoopbackSocket, after delay: Duration) -> Bool {
+    private func answerLate(from member: LoopbackSocket, to client: ProxyClient, after delay: Duration) -> Bool {
         stopping.wait(for: delay)
         guard case .moved(let bytes) = member.receive() else { return false }
-        _ = write(bytes, to: client)
+        client.send(bytes)
         if bytes.starts(with: "HTTP/1.1 200".utf8) { state.withLock { $0.counts.lateRenewals += 1 } }
         return true
     }
@@ -176,15 +237,5 @@ package final class ClientProxy: Sendable {
             state.counts[keyPath: count] += 1
             return true
         }
-    }
-
-    private func write(_ bytes: [UInt8], to socket: LoopbackSocket) -> Bool {
-        HTTPClient.write(bytes, to: socket, until: .now + .seconds(5)) == nil
-    }
-
-    private func refuse(_ client: LoopbackSocket, _ status: String) {
-        let body = "<html><body><h1>\(status)</h1></body></html>\n"
-        let head = "HTTP/1.1 \(status)\r\ncontent-length: \(body.utf8.count)\r\ncontent-type: text/html\r\n"
-        _ = client.send(Array("\(head)connection: close\r\n\r\n\(body)".utf8))
     }
 }

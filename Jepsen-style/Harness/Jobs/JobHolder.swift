@@ -16,7 +16,7 @@ final class JobHolder: Sendable {
 
     init(
         _ number: Int, client: Int, route: Int, _ plan: JobPlan, _ programs: JobPrograms, ports: [UInt16],
-        directory: String, log: FileHandle
+        credentials: [String: String]?, directory: String, log: FileHandle
     ) throws {
         self.number = number
         self.client = client
@@ -30,7 +30,9 @@ final class JobHolder: Sendable {
         let printed = try LocalCluster.appending(mark)
         output = try FileHandle(forReadingFrom: URL(fileURLWithPath: mark))
         try FileManager.default.removeItem(atPath: mark)
-        process = try MarkedProcess(command, mark: mark, ports: ports, directory: directory, output: printed, log: log)
+        process = try MarkedProcess(
+            command, mark: mark, ports: ports, credentials: credentials, directory: directory, streams: .file(printed),
+            log: log)
         try printed.close()
     }
 

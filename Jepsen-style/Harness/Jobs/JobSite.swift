@@ -1,5 +1,6 @@
 import ConcordChecker
 import Foundation
+import Glibc
 import Synchronization
 
 /// Everything around the cluster in a run with jobs: the holders, their resources, and the proxies in between.
@@ -8,6 +9,9 @@ final class JobSite: Sendable {
         var startsByShape: [JobShape: Int] = [:]
         /// The locks whose jobs a fault is hitting.
         var claimed: Set<JobLock> = []
+        /// The latest holder of each client, and the clients that may start no further one.
+        var holders: [Int: JobHolder] = [:]
+        var closed: Set<Int> = []
         var failures: [String] = []
     }
 
@@ -21,9 +25,12 @@ final class JobSite: Sendable {
     let ledger: Mutex<JobLedger>
     /// One for each route, or none if the holders talk to the members directly.
     let proxies: [ClientProxy]
+    /// It is `nil` if the holders have neither TLS nor tokens. Each route is a seat.
+    let access: LibraryAccess?
     let rebuildsCount = Atomic(0)
     /// The lock of each client. Every lock has one more client than it admits.
     private let seats: [JobLock]
+    private let clientsCount: Int
     private let routesCount: Int
     private let cluster: LocalCluster
     private let recorder: HistoryRecorder
@@ -33,7 +40,12 @@ final class JobSite: Sendable {
     private let isOver = RunSignal()
     private let threads = RunThreads()
 
-    init(_ options: RunOptions, cluster: LocalCluster, recorder: HistoryRecorder, directory: String) throws {
+    init(
+        _ options: RunOptions, access: LibraryAccess?, cluster: LocalCluster, recorder: HistoryRecorder,
+        directory: String
+    ) throws {
+        self.access = access
+        clientsCount = options.clientsCount
         self.cluster = cluster
         self.recorder = recorder
         self.directory = directory
@@ -46,7 +58,7 @@ final class JobSite: Sendable {
         let hasProxies = options.library != nil || options.kinds.contains { $0.needs.contains(.holderProxy) }
         proxies = try (0..<(hasProxies ? routesCount : 0)).map { route in
             let random = RunRandom(seed: options.seed, stream: UInt64(3000 + route))
-            return try ClientProxy(to: cluster.addresses.map(\.clientPort), random)
+            return try ClientProxy(to: cluster.addresses.map(\.clientPort), random, tls: access?.tls)
         }
     }
 
@@ -69,8 +81,9 @@ final class JobSite: Sendable {
         for address in cluster.addresses { threads.start("probe") { self.probe(address) } }
     }
 
-    /// - Returns: `nil` if the run is over, no shape fits the client's lock, or the process could not be started.
+    /// - Returns: `nil` if the run is over, the client is closed, no shape fits its lock, or the start failed.
     func startHolder(for client: WorkloadClient) -> JobHolder? {
+        guard !state.withLock({ $0.closed.contains(client.index) }) else { return nil }
         let lock = seats[client.index % seats.count]
         guard let shape = programs.shapes.filter({ $0.fits(lock) }).randomElement(using: &client.random) else {
             return nil
@@ -89,7 +102,12 @@ final class JobSite: Sendable {
         do {
             let holder = try JobHolder(
                 number, client: client.index, route: route, plan, programs,
-                ports: ports.shuffled(using: &client.random), directory: directory, log: log)
+                ports: ports.shuffled(using: &client.random), credentials: access?.environment(of: route),
+                directory: directory, log: log)
+            state.withLock { state in
+                state.holders[client.index] = holder
+                if state.closed.contains(client.index) { holder.process.signal(SIGKILL) }
+            }
             ledger.withLock { $0.follow(holder) }
             return holder
         } catch {
@@ -143,6 +161,20 @@ final class JobSite: Sendable {
             return ledger.jobs.filter { $0.holder.lock == lock && $0.last > since }
         }
     }
+
+    func clients(of lock: JobLock) -> [Int] { (0..<clientsCount).filter { seats[$0 % seats.count] == lock } }
+
+    /// Kills the holders of these clients but one, and starts no others until `reopen`.
+    func close(_ clients: [Int], sparing spared: JobHolder) {
+        state.withLock { state in
+            state.closed.formUnion(clients)
+            for holder in clients.compactMap({ state.holders[$0] }) where holder !== spared {
+                holder.process.signal(SIGKILL)
+            }
+        }
+    }
+
+    func reopen(_ clients: [Int]) { state.withLock { $0.closed.subtract(clients) } }
 
     /// Reserves a lock for one fault until `unclaim`, and returns whether it was free.
     func claim(_ lock: JobLock) -> Bool { state.withLock { $0.claimed.insert(lock).inserted } }

@@ -16,20 +16,18 @@ final class MarkedProcess: Sendable {
     private let mark: String
 
     /// - Parameter mark: a path below `directory` that is no prefix of another process's.
-    convenience init(
-        _ command: [String], mark: String, ports: [UInt16], directory: String, output: FileHandle, log: FileHandle
+    /// - Parameter credentials: the variables for TLS and a token. With them, the endpoints have `https`.
+    init(
+        _ command: [String], mark: String, ports: [UInt16], credentials: [String: String]? = nil, directory: String,
+        streams: Streams, log: FileHandle
     ) throws {
-        try self.init(command, mark: mark, ports: ports, directory: directory, streams: .file(output), log: log)
-    }
-
-    init(_ command: [String], mark: String, ports: [UInt16], directory: String, streams: Streams, log: FileHandle)
-        throws
-    {
         self.mark = mark
         var environment = ProcessInfo.processInfo.environment.filter {
             !$0.key.hasPrefix("CONCORD_") && !$0.key.lowercased().hasSuffix("_proxy")
         }
-        environment["CONCORD_ENDPOINTS"] = ports.map { "http://127.0.0.1:\($0)" }.joined(separator: ",")
+        let scheme = credentials == nil ? "http" : "https"
+        environment["CONCORD_ENDPOINTS"] = ports.map { "\(scheme)://127.0.0.1:\($0)" }.joined(separator: ",")
+        environment.merge(credentials ?? [:]) { $1 }
         environment[Self.marker] = mark
         process.environment = environment
         // The harness's threads block signals, and a harness in the background ignores SIGINT. Jobs must do neither.

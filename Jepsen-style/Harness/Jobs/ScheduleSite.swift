@@ -97,7 +97,8 @@ final class ScheduleSite: Sendable {
             do {
                 let process = try MarkedProcess(
                     line + ["--", "bash", "job", "\(number)"] + work + ["\(round.job)"],
-                    mark: "\(directory)/\(number).attempt", ports: ports, directory: directory, output: log, log: log)
+                    mark: "\(directory)/\(number).attempt", ports: ports, directory: directory, streams: .file(log),
+                    log: log)
                 state.attempts[number] = Attempt(
                     process: process, machine: client.index, round: round, isPunctual: isPunctual, began: began)
                 if isPunctual { state.asked[round, default: 0] += 1 }

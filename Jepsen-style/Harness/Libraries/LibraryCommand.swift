@@ -1,5 +1,10 @@
 import Foundation
 
+/// What a library's program can do beyond the protocol of release 0.5.0.
+enum LibraryFeature: String, CaseIterable, Sendable {
+    case tls, refusals, deadlines
+}
+
 /// Finds the program through which a client library is driven. Jepsen-style/libraries/README.md has its protocol.
 enum LibraryCommand {
     static let names = ["swift", "python", "python-asyncio", "go"]
@@ -21,6 +26,18 @@ enum LibraryCommand {
         if HostTools.program(source.tool) == nil { return "needs \(source.tool)" }
         return HostTools.bundled("libraries/\(source.file)") == nil
             ? "needs Jepsen-style/libraries/\(source.file)" : nil
+    }
+
+    /// Asks a program for its features. One that does not know the command has none.
+    static func features(of library: String?) throws -> Set<LibraryFeature> {
+        guard let library else { return [] }
+        guard !names.contains(library) else { return Set(LibraryFeature.allCases) }
+        // A program that connects before it reads its arguments must not reach the user's own cluster.
+        let listener = try LoopbackSocket.listening()
+        let script = "CONCORD_ENDPOINTS=http://127.0.0.1:$1 timeout -s KILL 10 \"$0\" features </dev/null 2>/dev/null"
+        let output = try? HostTools.run("sh", ["-c", script, library, "\(listener.port)"])
+        withExtendedLifetime(listener) {}
+        return Set((output ?? "").split(separator: " ").compactMap { LibraryFeature(rawValue: String($0)) })
     }
 
     /// Returns the words that start the program. One in Go is built in `directory`.

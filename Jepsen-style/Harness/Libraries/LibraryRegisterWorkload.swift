@@ -3,7 +3,7 @@ import ConcordChecker
 /// Clients use keys through a library. Half of them treat the keys as registers. The others count their writes, which
 /// the harness compares with the nodes' versions.
 struct LibraryRegisterWorkload: Workload {
-    fileprivate static let root = "/jepsen/library"
+    static let root = "/jepsen/library"
 
     let parts: MixedWorkload
     /// It is `nil` if a history is only checked.
@@ -48,6 +48,11 @@ private final class LibraryDriver: Driver {
         if program?.isKilled.isSet != false { program = site?.start(["client"], in: client.index) }
         guard let site, let program else { return .fail("the program does not run") }
         let function = countsWrites ? "write" : call.function
-        return site.ask(.object(["f": .text(function), "key": .text(path), "value": call.argument]), of: program)
+        return site.deadlines.call(in: client.index, &client.random) { deadline in
+            let request = HistoryValue.object([
+                "f": .text(function), "key": .text(path), "value": call.argument, "deadline": deadline.map { .int($0) },
+            ])
+            return site.ask(request, of: program)
+        }
     }
 }

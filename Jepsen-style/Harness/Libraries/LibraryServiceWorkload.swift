@@ -116,9 +116,9 @@ private final class ServiceOwner: WorkloadActor {
     }
 
     private func drain(_ client: WorkloadClient) {
+        guard site.endInput(in: seats.registrar) else { return }
         note("instance-drain", client)
         instance?.isDraining = true
-        instance?.program.channel.closeInput()
     }
 
     private func readRegistrar(_ client: WorkloadClient) {

@@ -10,6 +10,7 @@ final class LibraryProcess: Sendable {
     let process: MarkedProcess
     /// Set before the harness kills it.
     let isKilled = RunSignal()
+    fileprivate let hasPrinted = RunSignal()
 
     fileprivate init(_ arguments: [String], _ channel: LineChannel, _ process: MarkedProcess) {
         self.arguments = arguments
@@ -31,6 +32,10 @@ final class LibrarySite: Sendable {
     private struct Seat {
         let proxy: ClientProxy
         var program: LibraryProcess?
+        /// The proxy's count when the program started; `nil` once the program has been told to end.
+        var registrationsBefore: Int?
+        /// How many faults turn the seat away.
+        var refusalsCount = 0
         var strikesBegun = 0
         var strikesEnded = 0
     }
@@ -43,11 +48,17 @@ final class LibrarySite: Sendable {
         var problem: String?
     }
 
+    static let probedKey = "/probe"
     /// A call has a deadline of 10 s, and faults may stop its program for a while.
     private static let answerTime = Duration.seconds(60)
 
     /// Set once an instance has lost its lease. It is `nil` if the workload has no leases.
     let lapse: RunSignal?
+    /// It is `nil` if the programs have neither TLS nor tokens.
+    let access: LibraryAccess?
+    let deadlines = CallerDeadlines()
+    /// No client has this seat, so a fault may use it.
+    let spareSeat: Int
     private let command: [String]
     private let ports: [UInt16]
     private let seed: UInt64
@@ -56,7 +67,10 @@ final class LibrarySite: Sendable {
     private let log: FileHandle
     private let state = Mutex(State())
 
-    init(_ options: RunOptions, library: String, cluster: LocalCluster, recorder: HistoryRecorder, directory: String)
+    init(
+        _ options: RunOptions, library: String, access: LibraryAccess?, cluster: LocalCluster,
+        recorder: HistoryRecorder, directory: String
+    )
         throws
     {
         // A program that exits must cause a write error instead of ending the harness.
@@ -65,6 +79,8 @@ final class LibrarySite: Sendable {
         command = try LibraryCommand.make(library, in: directory)
         ports = cluster.addresses.map(\.clientPort)
         seed = options.seed
+        spareSeat = 2 * options.clientsCount
+        self.access = access
         self.recorder = recorder
         self.directory = directory
         log = try LocalCluster.appending("\(directory)/library.log")
@@ -78,7 +94,7 @@ final class LibrarySite: Sendable {
 
     /// Checks that the program works at all, so that a mistake in it is not taken for a violation.
     func requireWorkingProgram() throws {
-        let read = HistoryValue.object(["f": .text("read"), "key": .text("/probe"), "value": .null])
+        let read = HistoryValue.object(["f": .text("read"), "key": .text(Self.probedKey), "value": .null])
         let program = start(["client"], in: 0)
         let answer = program.map { ask(read, of: $0) }
         program?.kill()
@@ -91,21 +107,24 @@ final class LibrarySite: Sendable {
         throw RunError("\(reason); see \(directory)/library.log")
     }
 
-    /// - Returns: `nil` if the run is over or broken.
+    /// - Returns: `nil` if the run is over or broken, or if the seat is being refused.
     func start(_ arguments: [String], in seat: Int) -> LibraryProcess? {
         state.withLock { state in
             guard !state.isOver, state.failure == nil, state.problem == nil else { return nil }
+            guard state.seats[seat]?.refusalsCount ?? 0 == 0 else { return nil }
             state.startsCount += 1
             var random = RunRandom(seed: seed, stream: UInt64(3000 + state.startsCount))
             do {
-                let proxy = try state.seats[seat]?.proxy ?? ClientProxy(to: ports, random)
+                let proxy = try state.seats[seat]?.proxy ?? ClientProxy(to: ports, random, tls: access?.tls)
                 if state.seats[seat] == nil { state.seats[seat] = Seat(proxy: proxy) }
                 let channel = LineChannel()
                 let process = try MarkedProcess(
                     command + arguments, mark: "\(directory)/\(state.startsCount).library",
-                    ports: proxy.ports.shuffled(using: &random), directory: directory, streams: .lines(channel),
+                    ports: proxy.ports.shuffled(using: &random), credentials: access?.environment(of: seat),
+                    directory: directory, streams: .lines(channel),
                     log: log)
                 state.seats[seat]?.program = LibraryProcess(arguments, channel, process)
+                state.seats[seat]?.registrationsBefore = proxy.counts.registrations
                 return state.seats[seat]?.program
             } catch {
                 state.failure = "the library's program could not be started: \(error)"
@@ -119,6 +138,7 @@ final class LibrarySite: Sendable {
         do {
             let reading = try program.channel.receive(within: time)
             if reading == .end, !program.isKilled.isSet { report("exited by itself", of: program) }
+            if case .line = reading { program.hasPrinted.set() }
             return reading
         } catch {
             reject(Array("\(error)".utf8), of: program)
@@ -140,6 +160,17 @@ final class LibrarySite: Sendable {
         }
         program.kill()
         return .info("the program has ended")
+    }
+
+    /// Closes the input of a seat's program, unless the seat is being refused.
+    /// - Returns: whether it did.
+    func endInput(in seat: Int) -> Bool {
+        state.withLock { state in
+            guard state.seats[seat]?.refusalsCount == 0 else { return false }
+            state.seats[seat]?.registrationsBefore = nil
+            state.seats[seat]?.program?.channel.closeInput()
+            return true
+        }
     }
 
     /// Makes the run inconclusive, because a line breaks the protocol.
@@ -183,6 +214,33 @@ final class LibrarySite: Sendable {
                 if hasEnded { state.seats[seat]?.strikesEnded += 1 } else { state.seats[seat]?.strikesBegun += 1 }
             }
         }
+    }
+
+    func hasWorked(_ seat: Int) -> Bool { state.withLock { Self.hasWorked($0.seats[seat]) } }
+
+    /// A program that registers prints nothing, so its proxy tells.
+    private static func hasWorked(_ seat: Seat?) -> Bool {
+        guard let seat, let program = seat.program, let before = seat.registrationsBefore, !program.isKilled.isSet
+        else { return false }
+        return program.hasPrinted.isSet || seat.proxy.counts.registrations > before
+    }
+
+    /// Begins a strike on those of the clients' seats whose program has worked. Until `endRefusal`, no program there
+    /// starts or is told to end.
+    /// - Returns: those seats.
+    func beginRefusal(of wanted: [Int]) -> [Int] {
+        let seats = state.withLock { state in
+            let seats = wanted.filter { $0 != spareSeat && Self.hasWorked(state.seats[$0]) }
+            for seat in seats { state.seats[seat]?.refusalsCount += 1 }
+            return seats
+        }
+        noteStrike(on: seats, hasEnded: false)
+        return seats
+    }
+
+    func endRefusal(of seats: [Int]) {
+        state.withLock { state in for seat in seats { state.seats[seat]?.refusalsCount -= 1 } }
+        noteStrike(on: seats, hasEnded: true)
     }
 
     /// Numbers the periods in which no fault hits a seat; `nil` during one.

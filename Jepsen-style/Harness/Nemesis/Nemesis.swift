@@ -40,6 +40,8 @@ struct RecoveryFailure: Error {
 final class FaultContext: Sendable {
     /// The time allowed for recovery after the last fault. It is generous even for a slow machine.
     static let recoveryTime = Duration.seconds(60)
+    /// The time without a fault in which a library must have got over one.
+    static let comebackTime = Duration.seconds(10)
     /// How many further strikes a nemesis gets after the end of a run if none has shown an effect.
     private static let extraStrikesMax = 8
     /// A briefer fault promises nothing, and is not prolonged, so that members also return before an election is over.
@@ -158,6 +160,30 @@ final class FaultContext: Sendable {
             Thread.sleep(forTimeInterval: 0.1)
         }
     }
+
+    /// Repeats a request until it succeeds.
+    @discardableResult
+    func answer(to request: HTTPClient.Request) throws -> Answer {
+        var answer = Answer(status: 0, headers: [:], body: [])
+        try require("the cluster granted \(request.method) \(request.target)") {
+            cluster.firstAnswer(to: request).map { answer = $0 } != nil
+        }
+        return answer
+    }
+
+    /// Waits for something that a library must do within `time`, which begins anew with each fault of the members or
+    /// of these seats. It counts turns instead of reading a clock, so that a stall of the machine uses up no time.
+    func waitInCalm(for time: Duration = comebackTime, seats: [Int] = [], _ condition: () -> Bool) -> Bool {
+        var periods: [Int?] = []
+        var waited = Duration.zero
+        while !condition() {
+            let now = [recorder.calmPeriod] + seats.map { library?.calmPeriod(of: $0) }
+            waited = exchange(&periods, with: now) == now && !now.contains(nil) ? waited + .milliseconds(50) : .zero
+            guard waited < time else { return false }
+            Thread.sleep(forTimeInterval: 0.05)
+        }
+        return true
+    }
 }
 
 /// The members that a fault affects.
@@ -183,10 +209,14 @@ extension LocalCluster {
 
     func names(_ members: [Int]) -> String { members.sorted().map { addresses[$0].name }.joined(separator: ", ") }
 
+    func firstAnswer(to target: String) -> Answer? { firstAnswer(to: HTTPClient.Request("GET", target)) }
+
     /// Asks one member after the other. A lazy `compactMap` would ask the last one twice, and trap if it then fails.
-    func firstAnswer(to target: String) -> Answer? {
+    /// - Returns: the first success.
+    func firstAnswer(to request: HTTPClient.Request) -> Answer? {
         for address in addresses {
-            if let answer = ConcordTarget.get(target, port: address.clientPort) { return answer }
+            let reply = HTTPClient().send(request, to: address.clientPort, within: .seconds(1))
+            if case .done(let answer) = reply.effect { return answer }
         }
         return nil
     }

@@ -1,6 +1,6 @@
 /// A fault that the command line can name.
 struct NemesisKind: Sendable {
-    enum Need {
+    enum Need: Equatable {
         case fakeClock, faultyDisk, slowSyncs, prlimit, concord, oldServer
         /// The other members must be a quorum, because the fault destroys one member's data or takes its vote.
         case spareMember
@@ -14,6 +14,8 @@ struct NemesisKind: Sendable {
         case schedules
         /// The fault applies only to the workloads of `--library`.
         case library
+        /// The library's program must list this.
+        case feature(LibraryFeature)
     }
 
     let name: String
@@ -97,6 +99,15 @@ struct NemesisKind: Sendable {
             "observers", ObserverNemesis(), "a minority serves as observers, and priorities change", .concord,
             .spareMember),
         .init("replace", ReplacementNemesis(), "a new member joins in a dead one's place", .concord, .spareMember),
+        .init(
+            "late-token", RefusalNemesis.token, "library: a token is rotated, and its file comes late", .library,
+            .feature(.tls), .feature(.refusals)),
+        .init(
+            "error-pages", RefusalNemesis.pages, "library: a proxy answers 502, 503, 403 or 404", .library,
+            .feature(.refusals)),
+        .init(
+            DeadlineNemesis.name, DeadlineNemesis(), "library-register: callers give up calls and lock waits", .library,
+            .feature(.deadlines)),
     ]
 
     static let names = all.map(\.name)
@@ -113,6 +124,12 @@ struct NemesisKind: Sendable {
     var takesLocks: Bool { [.release, .revoke, .evict].contains(nemesis as? TakingNemesis) }
 
     var isForAgents: Bool { needs.contains(.agents) }
+
+    /// Says why a library's program with these features is not ready for this fault, if it is not.
+    func obstacle(features: Set<LibraryFeature>) -> String? {
+        LibraryFeature.allCases.first { needs.contains(.feature($0)) && !features.contains($0) }
+            .map { "the program's 'features' does not list \($0)" }
+    }
 
     /// Returns the reason why this fault must be skipped, if any.
     /// - Parameter adapter: `nil` for Concord.

@@ -9,6 +9,9 @@ final class PromiseJudge: Sendable {
         case stableLeader = "a narrow or lossy link deposes no leader"
         case plannedStop = "a planned stop costs no write its answer"
         case rollback = "a member whose directory was rolled back serves, or says so and exits at each start"
+        case comeback = "a program that was refused works again without a restart"
+        case shortCalls = "a program's short calls leave a paused member"
+        case abandonedWait = "an abandoned wait leaves no lock blocked"
     }
 
     private struct State {

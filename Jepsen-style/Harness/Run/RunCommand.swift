@@ -6,10 +6,14 @@ import Foundation
 package struct RunCommand {
     let arguments: ParsedArguments
     private let connect: RemoteCluster.Connect?
+    private let makeTLS: TLSTerminator.Make?
 
-    package init(_ arguments: ParsedArguments, connect: RemoteCluster.Connect? = nil) {
+    package init(
+        _ arguments: ParsedArguments, connect: RemoteCluster.Connect? = nil, makeTLS: TLSTerminator.Make? = nil
+    ) {
         self.arguments = arguments
         self.connect = connect
+        self.makeTLS = makeTLS
     }
 
     package func run() -> CheckCommand.Outcome {
@@ -19,14 +23,19 @@ package struct RunCommand {
             let adapter = try Self.adapter(arguments)
             let workload = try Workloads.named(options.workload, on: adapter)
             let target: any Target = try adapter ?? Self.concord(options)
-            let skipped = options.skipImpossibleFaults(adapter: adapter)
+            options.libraryFeatures = try LibraryCommand.features(of: options.library)
+            var skipped = options.skipImpossibleFaults(adapter: adapter)
             guard skipped.isEmpty || !options.nemeses.isEmpty else {
                 throw RunError("no fault can be injected: " + skipped.joined(separator: "; "))
             }
             if Workloads.runsTool(options.workload) { _ = try Self.program("concord", at: options.tool) }
+            let tls = try tls(for: options)
+            if options.library != nil, tls == nil {
+                skipped.append("TLS and tokens: the program's 'features' does not list tls")
+            }
             let directory = try Self.store(arguments, name: options.name)
             for line in skipped { StandardStream.error.write("skipped     \(line.printable)\n") }
-            var report = try TrialRun(options, target: target, workload: workload, directory: directory).run()
+            var report = try TrialRun(options, target: target, workload: workload, tls: tls, directory: directory).run()
             report.skipped = skipped + report.skipped
             return Self.publish(report)
         } catch {
@@ -43,6 +52,12 @@ package struct RunCommand {
         let cluster = try RemoteCluster(remote, connect: connect)
         let directory = try Self.store(arguments, name: options.name)
         return Self.publish(try RemoteRun(options, remote, cluster: cluster, directory: directory).run())
+    }
+
+    private func tls(for options: RunOptions) throws -> TLSTerminator? {
+        guard options.libraryFeatures.contains(.tls) else { return nil }
+        guard let makeTLS else { throw RunError("this program cannot serve TLS") }
+        return try makeTLS()
     }
 
     private static func publish(_ report: RunReport) -> CheckCommand.Outcome {
@@ -116,6 +131,9 @@ package struct RunCommand {
     }
 
     private func library(for workload: String, faults: [String]) throws -> String? {
+        guard workload == "library-register" || !faults.contains(DeadlineNemesis.name) else {
+            throw RunError("the fault '\(DeadlineNemesis.name)' needs the workload 'library-register'")
+        }
         if Workloads.drivesLibrary(workload) { return try Self.library(arguments) ?? "swift" }
         let kind = NemesisKind.all.first { $0.isForLibraries && faults.contains($0.name) }
         guard kind != nil || arguments[RunDeclaration.library] != nil else { return nil }

@@ -21,6 +21,7 @@ struct RunOptions: Sendable {
     var shapes: [String]?
     /// The value of `--library`. It is `nil` unless the workload drives one.
     var library: String?
+    var libraryFeatures: Set<LibraryFeature> = []
     var remote: RemoteOptions?
 
     static func defaultClients(of workload: String) -> Int {
@@ -66,7 +67,9 @@ struct RunOptions: Sendable {
     mutating func skipImpossibleFaults(adapter: AdapterTarget?) -> [String] {
         var skipped: [String] = []
         for kind in kinds {
-            let obstacle = kind.obstacle(adapter: adapter, membersCount: membersCount, hasOldServer: oldProgram != nil)
+            let obstacle =
+                kind.obstacle(adapter: adapter, membersCount: membersCount, hasOldServer: oldProgram != nil)
+                ?? kind.obstacle(features: libraryFeatures)
             guard let obstacle else { continue }
             skipped.append("\(kind.name): \(obstacle)")
             nemeses.removeAll { $0 == kind.name }

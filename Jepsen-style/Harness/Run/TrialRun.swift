@@ -19,8 +19,12 @@ struct TrialRun {
     private let agents: AgentSite?
     private let schedule: ScheduleSite?
     private let library: LibrarySite?
+    private let access: LibraryAccess?
 
-    init(_ options: RunOptions, target: any Target, workload: any Workload, directory: String) throws {
+    /// - Parameter tls: if given, the programs of a library use TLS and tokens.
+    init(_ options: RunOptions, target: any Target, workload: any Workload, tls: TLSTerminator?, directory: String)
+        throws
+    {
         self.options = options
         self.directory = directory
         let needs = options.kinds.flatMap(\.needs)
@@ -29,11 +33,14 @@ struct TrialRun {
             clock: needs.contains(.fakeClock) ? MemberClock() : nil, hasFaultyDisks: needs.contains(.faultyDisk),
             hasSlowSyncs: needs.contains(.slowSyncs))
         recorder = try HistoryRecorder(path: directory + "/history.jsonl")
+        access = try tls.map { [cluster] in try LibraryAccess(options, tls: $0, cluster: cluster, directory: directory)
+        }
         jobs =
             workload is JobsWorkload
-            ? try JobSite(options, cluster: cluster, recorder: recorder, directory: directory) : nil
-        library = try (workload is JobsWorkload ? nil : options.library).map { [cluster, recorder] in
-            try LibrarySite(options, library: $0, cluster: cluster, recorder: recorder, directory: directory)
+            ? try JobSite(options, access: access, cluster: cluster, recorder: recorder, directory: directory) : nil
+        library = try (workload is JobsWorkload ? nil : options.library).map { [access, cluster, recorder] in
+            try LibrarySite(
+                options, library: $0, access: access, cluster: cluster, recorder: recorder, directory: directory)
         }
         agents =
             options.hasAgents
@@ -118,6 +125,7 @@ struct TrialRun {
             throw RunError("the cluster did not start; see the log of \(cluster.names(absent)) in \(directory)")
         }
         try ClusterSizes(options)?.apply(client(options.clientsCount))
+        try access?.prepare(client(options.clientsCount))
         try workload.prepare(client(options.clientsCount))
     }
 

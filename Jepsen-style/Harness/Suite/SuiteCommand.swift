@@ -12,11 +12,16 @@ package struct SuiteCommand {
             let seed = RunCommand.seed(arguments)
             let adapter = try RunCommand.adapter(arguments)
             let library = try RunCommand.library(arguments)
+            let features = try LibraryCommand.features(of: library)
             let plan =
-                library == nil ? SuitePlan.runs(of: name, seed: seed) : SuitePlan.libraryRuns(of: name, seed: seed)
+                library == nil
+                ? SuitePlan.runs(of: name, seed: seed)
+                : SuitePlan.libraryRuns(
+                    of: name, seed: seed, hasLateTokens: features.isSuperset(of: [.tls, .refusals]))
             var runs = try selected(from: plan)
             var skipped: Set<String> = []
             for index in runs.indices {
+                runs[index].options.libraryFeatures = features
                 skipped.formUnion(runs[index].options.skipImpossibleFaults(adapter: adapter))
                 guard let adapter, !adapter.workloads.contains(runs[index].options.workload) else { continue }
                 skipped.insert("\(runs[index].options.workload): \(adapter.name) does not have this workload")

@@ -66,13 +66,22 @@ package enum SuitePlan {
 
     /// The runs of a library: the quick suite has the first of each workload, and the full suite all.
     private static let library: KeyValuePairs = [
-        "library-lock": ["library-cut release", "library-pause evict", "library-kill revoke", "lost-answers"],
-        "library-election": [
-            "library-pause kill-one", "library-cut", "release revoke evict", "library-kill lost-answers",
+        "library-lock": [
+            "library-cut release", "library-pause evict", "library-kill revoke", "lost-answers",
+            "late-token error-pages",
         ],
-        "library-register": ["lost-answers library-kill pause", "lost-answers", "library-cut library-pause"],
-        "library-watch": ["lost-answers partition", "library-cut", "library-kill library-pause"],
-        "library-service": ["library-cut", "library-pause", "library-kill lost-answers"],
+        "library-election": [
+            "library-pause kill-one error-pages", "library-cut", "release revoke evict", "library-kill lost-answers",
+            "late-token",
+        ],
+        "library-register": [
+            "lost-answers library-kill pause late-token", "lost-answers", "library-cut library-pause", "error-pages",
+            "deadlines lost-answers",
+        ],
+        "library-watch": [
+            "lost-answers partition error-pages", "library-cut", "library-kill library-pause", "late-token",
+        ],
+        "library-service": ["late-token", "library-cut", "library-pause", "library-kill lost-answers", "error-pages"],
     ]
     /// In the full suite, each workload of a library also meets each of these.
     private static let libraryMembers = ["kill", "pause", "partition"]
@@ -88,9 +97,14 @@ package enum SuitePlan {
 
     private static let pairsCount = 40
 
-    package static func libraryRuns(of suite: String, seed: UInt64) -> [Run] {
+    /// - Parameter hasLateTokens: is `false` for a program that lacks a feature for `late-token`. In the quick suite,
+    ///   the workload that would have only that fault then gets its next one.
+    package static func libraryRuns(of suite: String, seed: UInt64, hasLateTokens: Bool = true) -> [Run] {
         var random = RunRandom(seed: seed)
-        let rows = library.map { ($0.key, suite == "full" ? $0.value + libraryMembers : [$0.value[0]]) }
+        let rows = library.map { workload, faults in
+            let first = faults.filter { hasLateTokens || $0 != "late-token" }.prefix(1)
+            return (workload, suite == "full" ? faults + libraryMembers : Array(first))
+        }
         var runs: [Run] = []
         // The workloads take turns, since several runs of locks at once would starve each other.
         for turn in 0..<(rows.map(\.1.count).max() ?? 0) {
@@ -99,7 +113,10 @@ package enum SuitePlan {
                 runs.append(Run(workload: workload, nemeses: nemeses, seed: UInt64(random.below(1_000_000_000))))
             }
         }
-        return runs
+        // Short calls are judged only while no other fault is active, so both suites have this run.
+        let seed = UInt64(random.below(1_000_000_000))
+        let deadlines = Run(workload: "library-register", nemeses: ["deadlines"], seed: seed, isBrief: suite != "full")
+        return runs + [deadlines]
     }
 
     package static func runs(of suite: String, seed: UInt64) -> [Run] {

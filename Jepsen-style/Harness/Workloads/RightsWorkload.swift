@@ -23,17 +23,7 @@ final class RightsWorkload: Workload {
 
     func prepare(_ client: WorkloadClient) throws {
         try client.makeDirectory(Self.subject)
-        let body = HistoryValue.object(["keep_anonymous": .bool(true), "secret": TokenAdmin.secret(&client.random)])
-            .json
-        let request = HTTPClient.Request(
-            "POST", "/v1/auth/init", headers: [("Content-Type", "application/json"), ("Idempotency-Key", "init")],
-            body: Array(body.utf8))
-        let token = try client.prepare("access control") { () -> String? in
-            let socket = try LoopbackSocket.connecting(toPath: client.addresses[0].adminSocket)
-            let stream = try EventStream.begin(request, on: socket, until: .now + WorkloadClient.answerTime)
-            guard case .done(let answer) = stream.reply(within: .seconds(10))?.effect else { return nil }
-            return answer.document["token"]?.text
-        }
+        let token = try client.startAccessControl()
         admin.withLock { $0 = token }
     }
 
@@ -98,7 +88,7 @@ private final class TokenAdmin: WorkloadActor {
             }
             if isRevoked { self.credential = nil }
         case 1:
-            let body = HistoryValue.object(["overlap": .text("0s"), "secret": Self.secret(&client.random)])
+            let body = HistoryValue.object(["overlap": .text("0s"), "secret": WorkloadClient.secret(&client.random)])
             record("rotate", credential.id, secret: credential.secret + 1, level, client) {
                 send("POST", target + "/rotate", body, client)
             }
@@ -120,7 +110,7 @@ private final class TokenAdmin: WorkloadActor {
         let milliseconds = client.random.oneIn(3) ? 300 + Int64(client.random.below(700)) : nil
         guard case .done = setRole(role, to: "write", client) else { return }
         let body = HistoryValue.object([
-            "roles": .list([.text(name(of: role, client))]), "secret": Self.secret(&client.random),
+            "roles": .list([.text(name(of: role, client))]), "secret": WorkloadClient.secret(&client.random),
             "ttl": milliseconds.map { .text("\($0)ms") },
         ])
         record("create", id, secret: 1, "write", ttl: milliseconds, client) {
@@ -174,11 +164,6 @@ private final class TokenAdmin: WorkloadActor {
             credential = nil
         }
         return effect
-    }
-
-    /// A request that may be retried must bring its own secret.
-    static func secret(_ random: inout RunRandom) -> HistoryValue {
-        .text((0..<64).map { _ in String(random.below(16), radix: 16) }.joined())
     }
 }
 

@@ -44,6 +44,24 @@ extension WorkloadClient {
         ("Concord-Fencing-Token", "\(token); lock=\"\(lock)\"")
     }
 
+    /// Turns access control on at a member's admin socket. Callers without a token keep their rights.
+    /// - Returns: the admin token.
+    func startAccessControl() throws -> String {
+        let body = HistoryValue.object(["keep_anonymous": .bool(true), "secret": Self.secret(&random)])
+        let request = HTTPClient.Request("POST", "/v1/auth/init", headers: [("Idempotency-Key", "init")], json: body)
+        return try prepare("access control") { () -> String? in
+            let socket = try LoopbackSocket.connecting(toPath: addresses[0].adminSocket)
+            let stream = try EventStream.begin(request, on: socket, until: .now + Self.answerTime)
+            guard case .done(let answer) = stream.reply(within: .seconds(10))?.effect else { return nil }
+            return answer.document["token"]?.text
+        }
+    }
+
+    /// A request for a token that may be retried must bring its own secret.
+    static func secret(_ random: inout RunRandom) -> HistoryValue {
+        .text((0..<64).map { _ in String(random.below(16), radix: 16) }.joined())
+    }
+
     /// Verifies that the server has the endpoint, because a history of nothing but refusals would pass the check.
     func requireEndpoint(_ target: String) throws {
         try prepare(target) {

@@ -49,6 +49,7 @@ enum Workloads {
         switch name {
         case "zookeeper", "zookeeper-watch": [.zooKeeper]
         case "rights": [.admin]
+        case _ where drivesLibrary(name): [.admin]
         case "grpc": [.etcd]
         case "reads": [.zooKeeper, .etcd, .consul]
         default: []

@@ -14,6 +14,7 @@ package enum DrivenLibrary {
             let concord = try ConcordClient(options: options)
             defer { concord.shutdown() }
             switch (words.first, words.count) {
+            case ("features", 1): try say("tls refusals deadlines")
             case ("hold", 7): try await hold(concord, words)
             case ("client", 1): while let line = readLine() { try say(await answer(concord, line).json) }
             case ("watch", 2): for try await update in concord.watch(words[1], .subtree) { try say(line(update).json) }
@@ -59,22 +60,34 @@ package enum DrivenLibrary {
 
     private static func answer(_ concord: ConcordClient, _ line: String) async throws -> HistoryValue {
         let request = try HistoryValue(json: Array(line.utf8))
+        let call = Task { await perform(request, concord) }
+        let timer = request["deadline"]?.int.map { deadline in
+            Task { if (try? await Task.sleep(for: .milliseconds(deadline))) != nil { call.cancel() } }
+        }
+        defer { timer?.cancel() }
+        return await call.value
+    }
+
+    private static func perform(_ request: HistoryValue, _ concord: ConcordClient) async -> HistoryValue {
         let path = request["key"]?.text ?? ""
         let argument = request["value"] ?? .null
         var result: HistoryValue?
-        do throws(ConcordError) {
+        do {
             if let pair = argument.list, pair.count == 2 {
                 let old = pair[0].int.map { ConcordValue("\($0)") }
                 let outcome = try await concord.transaction(
                     if: [.value(of: path, .equal, old)], then: [.put(path, ConcordValue(pair[1].json))])
                 result = .bool(outcome.succeeded)
+            } else if request["f"] == .text("lock") {
+                try await concord.withLock(path, ttl: .milliseconds(argument.int ?? 0)) { _ in }
             } else if request["f"] == .text("write") {
                 try await concord.put(path, ConcordValue(argument.json))
             } else {
                 result = try await concord.getIfPresent(path)?.node.value?.string.flatMap { Int64($0) }.map { .int($0) }
             }
         } catch {
-            return .object(["type": .text(error.outcomeUnknown ? "info" : "fail"), "error": .text("\(error)")])
+            let isUnknown = (error as? ConcordError)?.outcomeUnknown ?? true
+            return .object(["type": .text(isUnknown ? "info" : "fail"), "error": .text("\(error)")])
         }
         return .object(["type": .text("ok"), "value": result])
     }

@@ -21,11 +21,15 @@ var (
 )
 
 func main() {
+	if len(os.Args) == 2 && os.Args[1] == "features" {
+		fmt.Println("tls refusals deadlines")
+		return
+	}
 	commands := map[string]func(context.Context, []string) error{
 		"hold": hold, "client": serve, "watch": watch, "register": register, "follow": follow,
 	}
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
-		log.Fatal("usage: hold, client, watch, register or follow, with its arguments")
+		log.Fatal("usage: features, or hold, client, watch, register or follow, with its arguments")
 	}
 	log.SetFlags(log.Lmicroseconds)
 	var err error
@@ -55,12 +59,9 @@ func hold(ctx context.Context, words []string) error {
 		scope = client.Lead
 	}
 	for round := 0; round < rounds; round++ {
-		// Lead would campaign again after a loss.
-		ctx, stop := context.WithCancel(ctx)
 		err := scope(ctx, path, concord.LockOptions{TTL: ttl, Value: []byte("go")}, func(ctx context.Context, lock *concord.Lock) error {
 			// Asking a context for its channel reads the clock, which a holder that is only told must not do.
 			told := ctx.Done()
-			defer stop()
 			for begun := time.Now(); time.Since(begun) < length; time.Sleep(25 * time.Millisecond) {
 				now := time.Now()
 				if style == "check" {
@@ -78,7 +79,6 @@ func hold(ctx context.Context, words []string) error {
 			}
 			return nil
 		})
-		stop()
 		if err != nil {
 			return err
 		}
@@ -89,13 +89,19 @@ func hold(ctx context.Context, words []string) error {
 func serve(ctx context.Context, _ []string) error {
 	for input := json.NewDecoder(os.Stdin); input.More(); {
 		var call struct {
-			F, Key string
-			Value  json.RawMessage
+			F, Key   string
+			Value    json.RawMessage
+			Deadline time.Duration
 		}
 		if err := input.Decode(&call); err != nil {
 			return err
 		}
-		value, err := perform(ctx, call.F, call.Key, call.Value)
+		limited, cancel := ctx, func() {}
+		if call.Deadline > 0 {
+			limited, cancel = context.WithTimeout(ctx, call.Deadline*time.Millisecond)
+		}
+		value, err := perform(limited, call.F, call.Key, call.Value)
+		cancel()
 		answer := map[string]any{"type": "ok", "value": value}
 		if errors.Is(err, concord.ErrOutcomeUnknown) {
 			answer = map[string]any{"type": "info", "error": err.Error()}
@@ -120,6 +126,9 @@ func perform(ctx context.Context, function, key string, value json.RawMessage) (
 	case "write":
 		_, err := client.Put(ctx, key, value)
 		return nil, err
+	case "lock":
+		options := concord.LockOptions{TTL: duration(string(value))}
+		return nil, client.WithLock(ctx, key, options, func(context.Context, *concord.Lock) error { return nil })
 	}
 	var pair [2]json.RawMessage
 	if err := json.Unmarshal(value, &pair); err != nil {

@@ -13,6 +13,8 @@ import concord
 
 __all__ = ["concord"]
 
+FEATURES = "tls refusals deadlines"
+
 logging.basicConfig(format="%(asctime)s %(levelname)s %(message)s")
 logging.getLogger("concord").setLevel(logging.DEBUG)
 
@@ -22,7 +24,7 @@ def say(line: str) -> None:
     sys.stdout.flush()
 
 
-def seconds(milliseconds: str) -> float:
+def seconds(milliseconds: str | int) -> float:
     return int(milliseconds) / 1000
 
 
@@ -37,8 +39,13 @@ def swap(request: dict[str, Any]) -> dict[str, Any]:
     return {"when": [comparison], "then": [concord.txn.put(key, str(new))]}
 
 
-def answer(result: concord.Node | concord.Written | concord.txn.Result | concord.ConcordError | None) -> None:
+Outcome = concord.Node | concord.Written | concord.txn.Result | concord.ConcordError | None
+
+
+def answer(result: Outcome | TimeoutError) -> None:
     match result:
+        case TimeoutError():
+            say(json.dumps({"type": "info", "error": "the caller's deadline has passed"}))
         case concord.ConcordError():
             say(json.dumps({"type": "info" if result.outcome_unknown else "fail", "error": str(result)}))
         case concord.Written():

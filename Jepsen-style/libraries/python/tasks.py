@@ -6,6 +6,7 @@ import functools
 import json
 import sys
 import time
+from typing import Any
 
 import lines
 from lines import concord, seconds
@@ -13,25 +14,18 @@ from lines import concord, seconds
 client = concord.AsyncClient(timeout=10)
 
 
-class Deposed(BaseException):
-    """Ends a campaign, which would otherwise go on after a loss."""
-
-
 async def hold(kind: str, path: str, ttl: str, duration: str, rounds: str, style: str) -> None:
     async def work(round: int, lock: concord.Lock) -> None:
         end = time.monotonic() + seconds(duration)
-        try:
-            while time.monotonic() < end:
-                stamp = time.time_ns()
-                if style == "check":
-                    lock.check()
-                lines.work(stamp, lock, round)
-                if style == "check":
-                    time.sleep(0.025)  # noqa: ASYNC251 - The check must work while the loop is blocked.
-                else:
-                    await asyncio.sleep(0.025)
-        except (asyncio.CancelledError, concord.LeaseLost) as error:
-            raise Deposed from error
+        while time.monotonic() < end:
+            stamp = time.time_ns()
+            if style == "check":
+                lock.check()
+            lines.work(stamp, lock, round)
+            if style == "check":
+                time.sleep(0.025)  # noqa: ASYNC251 - The check must work while the loop is blocked.
+            else:
+                await asyncio.sleep(0.025)
 
     for round in range(int(rounds)):
         if kind == "elect":
@@ -41,22 +35,35 @@ async def hold(kind: str, path: str, ttl: str, duration: str, rounds: str, style
                 await work(round, lock)
 
 
+async def perform(request: dict[str, Any]) -> lines.Outcome:
+    match request["f"]:
+        case "read":
+            return await client.get(request["key"])
+        case "write":
+            return await client.put(request["key"], str(request["value"]))
+        case "lock":
+            async with client.lock(request["key"], ttl=seconds(request["value"])):
+                return None
+        case _:
+            return await client.transaction(**lines.swap(request))
+
+
 async def serve() -> None:
     while line := await asyncio.to_thread(sys.stdin.readline):
         request = json.loads(line)
         try:
-            if request["f"] == "read":
-                lines.answer(await client.get(request["key"]))
-            elif request["f"] == "write":
-                lines.answer(await client.put(request["key"], str(request["value"])))
-            else:
-                lines.answer(await client.transaction(**lines.swap(request)))
-        except concord.ConcordError as error:
+            async with asyncio.timeout(seconds(request["deadline"]) if "deadline" in request else None):
+                outcome = await perform(request)
+        except (concord.ConcordError, TimeoutError) as error:
             lines.answer(error)
+        else:
+            lines.answer(outcome)
 
 
 async def main() -> None:
     match sys.argv[1:]:
+        case ["features"]:
+            lines.say(lines.FEATURES)
         case ["hold", *arguments]:
             await hold(*arguments)
         case ["client"]:
@@ -74,10 +81,10 @@ async def main() -> None:
             async for listed in client.follow_instances(service):
                 lines.instances(listed)
         case _:
-            sys.exit("usage: tasks.py hold|client|watch|register|follow ARGUMENT...")
+            sys.exit("usage: tasks.py features|hold|client|watch|register|follow ARGUMENT...")
 
 
 try:
     asyncio.run(main())
-except Deposed:
+except concord.LeaseLost:
     sys.exit(1)

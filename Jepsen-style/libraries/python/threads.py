@@ -1,10 +1,14 @@
 #!/usr/bin/env python3
 """Lets the harness drive `concord.Client`."""
 
+import contextlib
 import functools
 import json
+import signal
 import sys
 import time
+from collections.abc import Iterator
+from typing import Any
 
 import lines
 from lines import concord, seconds
@@ -18,12 +22,12 @@ def hold(kind: str, path: str, ttl: str, duration: str, rounds: str, style: str)
         while time.monotonic() < end:
             stamp = time.time_ns()
             if style == "check" and lock.lost:
-                sys.exit(1)
+                return
             lines.work(stamp, lock, round)
             if style == "check":
                 time.sleep(0.025)
             elif lock.wait_lost(0.025):
-                sys.exit(1)
+                return
 
     for round in range(int(rounds)):
         if kind == "elect":
@@ -33,22 +37,53 @@ def hold(kind: str, path: str, ttl: str, duration: str, rounds: str, style: str)
                 work(round, lock)
 
 
+@contextlib.contextmanager
+def deadline(milliseconds: int) -> Iterator[None]:
+    """Raises TimeoutError from a signal handler, in the way of Celery's soft time limit. 0 sets no deadline."""
+
+    def interrupt(*_: object) -> None:
+        raise TimeoutError
+
+    signal.signal(signal.SIGALRM, interrupt)
+    signal.setitimer(signal.ITIMER_REAL, seconds(milliseconds))
+    try:
+        yield
+    finally:
+        signal.setitimer(signal.ITIMER_REAL, 0)
+
+
+def perform(request: dict[str, Any]) -> lines.Outcome:
+    match request["f"]:
+        case "read":
+            return client.get(request["key"])
+        case "write":
+            return client.put(request["key"], str(request["value"]))
+        case "lock":
+            with client.lock(request["key"], ttl=seconds(request["value"])):
+                return None
+        case _:
+            return client.transaction(**lines.swap(request))
+
+
 def serve() -> None:
     for request in map(json.loads, sys.stdin):
         try:
-            if request["f"] == "read":
-                lines.answer(client.get(request["key"]))
-            elif request["f"] == "write":
-                lines.answer(client.put(request["key"], str(request["value"])))
-            else:
-                lines.answer(client.transaction(**lines.swap(request)))
-        except concord.ConcordError as error:
+            with deadline(request.get("deadline", 0)):
+                outcome = perform(request)
+        except (concord.ConcordError, TimeoutError) as error:
             lines.answer(error)
+        else:
+            lines.answer(outcome)
 
 
 match sys.argv[1:]:
+    case ["features"]:
+        lines.say(lines.FEATURES)
     case ["hold", *arguments]:
-        hold(*arguments)
+        try:
+            hold(*arguments)
+        except concord.LeaseLost:
+            sys.exit(1)
     case ["client"]:
         serve()
     case ["watch", path]:
@@ -62,4 +97,4 @@ match sys.argv[1:]:
         for listed in client.follow_instances(service):
             lines.instances(listed)
     case _:
-        sys.exit("usage: threads.py hold|client|watch|register|follow ARGUMENT...")
+        sys.exit("usage: threads.py features|hold|client|watch|register|follow ARGUMENT...")

@@ -14,7 +14,8 @@ struct DeadlineNemesis: Nemesis {
             return nil
         }
         let cluster = context.cluster
-        let freezes = context.recorder.counts.faults[Self.name] == nil || random.oneIn(2)
+        let isFirst = context.recorder.counts.faults[Self.name] == nil
+        let freezes = cluster.addresses.count >= 3 && (isFirst || random.oneIn(2))
         let frozen = freezes ? [site.proxy(of: site.spareSeat)?.counts.lastMember ?? 0] : []
         let conditions = FaultConditions(down: frozen)
         site.deadlines.begin()

@@ -60,6 +60,8 @@ final class FaultContext: Sendable {
     let library: LibrarySite?
     let judge: PromiseJudge
     let end = RunSignal()
+    /// Set once a nemesis has thrown an error, which decides the run.
+    let hasGivenUp = RunSignal()
     let start = ContinuousClock.now
     /// Held from the destruction of a member's data until its recovery, since only a minority may lose data.
     private let dataLoss = NSLock()
@@ -176,7 +178,8 @@ final class FaultContext: Sendable {
     func waitInCalm(for time: Duration = comebackTime, seats: [Int] = [], _ condition: () -> Bool) -> Bool {
         var periods: [Int?] = []
         var waited = Duration.zero
-        while !condition() {
+        // A nemesis that has given up never heals its fault.
+        while !condition(), !hasGivenUp.isSet {
             let now = [recorder.calmPeriod] + seats.map { library?.calmPeriod(of: $0) }
             waited = exchange(&periods, with: now) == now && !now.contains(nil) ? waited + .milliseconds(50) : .zero
             guard waited < time else { return false }

@@ -25,10 +25,10 @@ enum RefusalNemesis: String, Nemesis {
             duration: random.duration(isFirst || random.oneIn(2) ? 3.5...4.5 : 0.2...2), conditions: FaultConditions(),
             heal: {
                 if isFirst, seats.contains(0), !site.isBroken { site.lapse?.wait(for: .seconds(20)) }
+                let served = proxies.map(\.counts.successes)
                 try admit()
                 site.endRefusal(of: seats)
                 let refused = seats.indices.filter { refusalsCount(proxies[$0]) > before[$0] }
-                let served = proxies.map(\.counts.successes)
                 for index in refused {
                     let isBack = context.waitInCalm(seats: [seats[index]]) {
                         site.isBroken || proxies[index].counts.successes > served[index]

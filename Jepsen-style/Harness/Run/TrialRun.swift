@@ -200,6 +200,7 @@ struct TrialRun {
             threads.start("nemesis \(kind.name)") {
                 do { try context.run(kind, random: RunRandom(seed: options.seed, stream: UInt64(number))) } catch {
                     errors.withLock { $0.append((kind.name, error)) }
+                    context.hasGivenUp.set()
                     context.end.set()
                 }
             }

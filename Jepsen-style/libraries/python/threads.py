@@ -50,6 +50,8 @@ def deadline(milliseconds: int) -> Iterator[None]:
         yield
     finally:
         signal.setitimer(signal.ITIMER_REAL, 0)
+        # The signal may be on its way already.
+        signal.signal(signal.SIGALRM, lambda *_: None)
 
 
 def perform(request: dict[str, Any]) -> lines.Outcome:

@@ -70,9 +70,10 @@ import Testing
         #expect(story.end().contains(verdict))
     }
 
-    @Test func `a run that cuts a program off needs an instance that returns`() {
+    @Test(arguments: ["library-cut", "late-token", "error-pages"])
+    func `a run that cuts a program off or refuses it needs an instance that returns`(fault: String) {
         var story = Story()
-        story.lines.call("fault", .fields(["name": .text("library-cut")]), from: 2000, to: 6000)
+        story.lines.call("fault", .fields(["name": .text(fault)]), from: 2000, to: 6000)
         story.drain()
         var returned = story
         #expect(story.end() == "unknown: no instance had to be registered again")

@@ -11,7 +11,11 @@ def install() -> None:
     install_etcd()
 
 
-def drive(name: str, *words: str) -> bool:
+def build(name: str) -> None:
     run("env", "--chdir", HERE / "Drivers" / name, "GO111MODULE=off", "GOPATH=/usr/share/gocode", "GOFLAGS=",
         "CGO_ENABLED=0", "go", "build", "-o", BUILD / name, ".")
+
+
+def drive(name: str, *words: str) -> bool:
+    build(name)
     return shown("env", f"CONCORD_BIN={PROGRAMS}", f"ETCD_DIRECTORY={ETCD_DIRECTORY}", BUILD / name, *words)

@@ -69,8 +69,11 @@ def start_concord(*flags):
     return Ensemble(cluster([Member(name, flags=flags).with_zookeeper() for name in "abc"]))
 
 
-def start_zookeeper(size, name="zookeeper", jaas_file=None, properties=(), heap="512m"):
-    """Starts ZooKeeper with TTL nodes enabled, and without its sweep of containers and TTL nodes."""
+def start_zookeeper(size, name="zookeeper", jaas_file=None, properties=(), heap="512m", is_measured=False):
+    """Starts ZooKeeper with TTL nodes enabled, and without its sweep of containers and TTL nodes.
+
+    One that is measured syncs its log and has Java's usual compilers, as in production.
+    """
     numbers = range(1, size + 1)
     peers = [f"server.{number}={LOOPBACK}:{free_port()}:{free_port()}" for number in numbers if size > 1]
     properties = [*properties, "zookeeper.extendedTypesEnabled=true", f"znode.container.checkIntervalMs={2**31 - 1}"]
@@ -81,11 +84,13 @@ def start_zookeeper(size, name="zookeeper", jaas_file=None, properties=(), heap=
         port, data = free_port(), Path.cwd() / f"{name}-{number}"
         data.mkdir()
         (data / "myid").write_text(str(number))
-        settings = [f"dataDir={data}", f"clientPort={port}", f"clientPortAddress={LOOPBACK}", "forceSync=no"]
+        settings = [f"dataDir={data}", f"clientPort={port}", f"clientPortAddress={LOOPBACK}"]
+        settings += [] if is_measured else ["forceSync=no"]
         settings += ["tickTime=2000", "initLimit=10", "syncLimit=5", "maxClientCnxns=0", "admin.enableServer=false"]
         settings += ["authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider"] if jaas_file else []
         (data / "zoo.cfg").write_text("\n".join(settings + peers))
-        words = ["java", *SMALL_JVM, f"-Xmx{heap}", "-Dfile.encoding=UTF-8", *(f"-D{line}" for line in properties)]
+        words = ["java", *([] if is_measured else SMALL_JVM), f"-Xmx{heap}", "-Dfile.encoding=UTF-8"]
+        words += [f"-D{line}" for line in properties]
         words += ["-cp", f"{JARS}/zookeeper.jar:{JARS}/slf4j-simple.jar"]
         words += ["org.apache.zookeeper.server.quorum.QuorumPeerMain", data / "zoo.cfg"]
         servers.append(ZooKeeperServer(data.name, port, words))

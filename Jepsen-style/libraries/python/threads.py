@@ -44,6 +44,14 @@ def deadline(milliseconds: int) -> Iterator[None]:
     def interrupt(*_: object) -> None:
         raise TimeoutError
 
+    def repeat(ignored: "sys.UnraisableHookArgs") -> None:
+        """Python drops an exception that is raised in a finalizer, and a wait would then never end."""
+        if ignored.exc_type is TimeoutError:
+            signal.setitimer(signal.ITIMER_REAL, 0.01)
+        else:
+            sys.__unraisablehook__(ignored)
+
+    sys.unraisablehook = repeat
     signal.signal(signal.SIGALRM, interrupt)
     signal.setitimer(signal.ITIMER_REAL, seconds(milliseconds))
     try:

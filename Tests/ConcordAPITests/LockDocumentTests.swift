@@ -16,6 +16,28 @@ import Testing
         #expect(release.bytes == JSONDocument.encode(LockReleaseDocument(path: path, revision: 19)))
     }
 
+    @Test func `a lease's grant and end have the bytes of their documents`() {
+        var (grant, end) = (ByteWriter(), ByteWriter())
+        grant.writeLeaseGrant(LeaseID(0xAB), ttlMilliseconds: 7, isLockGranted: nil)
+        end.writeLeaseEnd(LeaseID(0xAB), revision: 19)
+        let id = "00000000000000ab"
+        #expect(grant.bytes == JSONDocument.encode(LeaseDocument(lease: id, ttlMilliseconds: 7, revision: 0xAB)))
+        #expect(end.bytes == JSONDocument.encode(LeaseEndDocument(lease: id, revision: 19)))
+    }
+
+    @Test func `a request for a lease is read or refused as by the strict decoder`() {
+        let members = [
+            #""ttl":"2s""#, #""\u0074tl" : "3m""#, #""ttl":"2""#, #""ttl":2"#, #""ttl":null"#, #""x":1"#, "",
+        ]
+        let objects = members.flatMap { first in ["{\(first)}"] + members.map { "{\(first),\($0)}" } }
+        for text in objects + ["", "[]", #"{"ttl":"1s"}x"#, "\u{FEFF}" + #"{"ttl":"1s"}"#] {
+            let body = Array(text.utf8)
+            #expect(
+                (try? LeaseRequest(body: body)) == (try? JSONDocument.decodeRequest(LeaseRequest.self, from: body)),
+                "\(text)")
+        }
+    }
+
     @Test func `a request is read or refused as by the strict decoder`() {
         let members = [
             #""lease":"1""#, #""le\u0061se" : "2""#, #""lease":1"#, #""wait":"2s""#, #""wait":"2""#, #""wait":null"#,

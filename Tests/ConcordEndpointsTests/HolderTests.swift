@@ -1,5 +1,7 @@
 import ConcordAPI
+import ConcordEndpoints
 import ConcordModel
+import ConcordReplica
 import Testing
 
 /// Tests the headers `Concord-Cluster`, `Concord-Process` and `Concord-Lock`.

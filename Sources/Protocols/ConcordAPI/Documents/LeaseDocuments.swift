@@ -12,6 +12,25 @@ package struct LeaseRequest: RequestDocument, Equatable, Sendable {
         ttlMilliseconds = try decoder.container(keyedBy: CodingKeys.self).decodeDuration(forKey: .ttl)
     }
 
+    /// Reads a request body. As for a `LockRequest`, Foundation's decoder gets only those whose mistake it must name.
+    package init(body: [UInt8]) throws(Problem) {
+        if let milliseconds = try? LeaseRequest.ttl(in: body) {
+            self.init(ttlMilliseconds: milliseconds)
+        } else {
+            self = try JSONDocument.decodeRequest(LeaseRequest.self, from: body)
+        }
+    }
+
+    private static func ttl(in body: [UInt8]) throws(Problem) -> UInt64? {
+        var cursor = try JSONCursor(body)
+        var text: [UInt8] = []
+        try cursor.object(Member.self) { _, cursor throws(Problem) in text = try cursor.string() }
+        try cursor.finish()
+        return DurationText.milliseconds(text[...])
+    }
+
+    private enum Member: String, CaseIterable { case ttl }
+
     package func encode(to encoder: any Encoder) throws {
         var members = encoder.container(keyedBy: CodingKeys.self)
         try members.encode(DurationText.text(milliseconds: ttlMilliseconds), forKey: .ttl)

@@ -51,7 +51,7 @@ extension Endpoints {
         -> EndpointDecision
     {
         try EndpointLimits.check(documentOf: request)
-        let document = try JSONDocument.decodeRequest(LeaseRequest.self, from: request.body)
+        let document = try LeaseRequest(body: request.body)
         let lock = try firstLock(of: request)
         let grant = LeaseOperation.grant(
             ttlMilliseconds: document.ttlMilliseconds, process: try process(of: request),

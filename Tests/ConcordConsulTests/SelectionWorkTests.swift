@@ -1,3 +1,4 @@
+import ConcordScenarios
 import ConcordScripted
 import ConcordConsul
 import Testing

@@ -90,9 +90,12 @@ extension EtcdScenario {
         try require(
             batches.count > 1 && batches.dropLast().allSatisfy(usual.contains), "a watch gets batches of \(batches)")
         try ask(.keys("Put"), putRequest("b"))
-        send(.watch, [watchRequest("b", from: start)])
+        send(.watch, [watchRequest("b", end: "c", from: start)])
         let counts = try countSlowly { [self] in gauge("events_total") }
         try expect(counts.firstIndex(of: 1), 1 + 120 / (EtcdScenario.looksPerStep * stride), "the turns to catch up")
+        send(.watch, [watchRequest("b", from: start)])
+        let countsOfKey = try countSlowly { [self] in gauge("events_total") }
+        try expect(countsOfKey.firstIndex(of: 1), 1, "the turns for one key")
     }
 
     /// The keep-alives of one turn share as few requests as possible, and each stream gets its own answers.

@@ -4028,6 +4028,10 @@ components:
         revision: {type: integer, description: The revision of the last change to anything the lease owns.}
         nodes: {type: array, items: {type: string}, description: The paths of the lease's ephemeral nodes.}
         locks: {type: array, items: {type: string}, description: The locks that the lease holds or waits for.}
+        second:
+          type: boolean
+          const: true
+          description: Present if the lease has only a lock or a semaphore's permit, and the other kind was claimed at that path before.
         instances:
           type: array
           description: The lease's service instances. Absent if it has none.

@@ -58,21 +58,30 @@ import Testing
         #expect(tokens("PUT /v1/kv/a") == [nil])
     }
 
-    @Test(arguments: ["http://own:1", "http://other:1"])
-    func `writes carry the locks of an enclosing command, if it has the same cluster`(around: String) async throws {
-        let transport = ScriptedTransport([.success(.node())])
+    @Test(arguments: [
+        ("http://own:1", "c1", [true, true]), ("http://other:1", "c1", [true, true]),
+        ("http://other:1", "c2", [true, false, false]),
+    ])
+    func `writes carry the locks of an enclosing command, if it has the same cluster`(
+        around: String, answering: String, areFenced: [Bool]
+    ) async throws {
+        let transport = ScriptedTransport { sent, _ in
+            let named = sent.request.headers.first { $0.name == "Concord-Cluster" }?.value
+            let reply: TransportReply = named ?? answering == answering ? .node() : .problem(409, "other_cluster")
+            let headers = reply.headers + [(name: "concord-cluster", value: answering)]
+            return .success(TransportReply(status: reply.status, headers: headers, body: reply.body))
+        }
         let client = try ConcordClient(
             endpoints: ["http://own:1"], transport: transport, options: ConcordClient.Options(), environment: .system,
             variables: [
                 "CONCORD_LOCK": "/in%20ner /outer", "CONCORD_FENCING_TOKEN": "9 4", "CONCORD_LOCK_CLUSTER": "c1",
                 "CONCORD_ENDPOINTS": around,
             ])
-        try await client.put("/a", "x")
-        let headers = transport.sent[0].request.headers.filter {
-            $0.name.hasSuffix("Token") || $0.name.hasSuffix("Cluster")
+        for _ in 0..<2 { try await client.put("/a", "x") }
+        let fences = transport.sent.map { sent in
+            Set(sent.request.headers.filter { $0.name.hasSuffix("Token") || $0.name.hasSuffix("Cluster") }.map(\.value))
         }
-        let expected = around.contains("own") ? [#"9; lock="/in%20ner", 4; lock="/outer""#, "c1"] : []
-        #expect(headers.map(\.value) == expected)
+        #expect(fences == areFenced.map { $0 ? [#"9; lock="/in%20ner", 4; lock="/outer""#, "c1"] : [] })
     }
 
     @Test func `a fencing token is not sent to another cluster`() async throws {

@@ -64,6 +64,8 @@ enum ClientLimits {
     static let leaseRenewalsMax = 3
     /// How long an exiting scope waits for its release to be acknowledged. Retries then continue in the background.
     static let releaseMilliseconds: Int64 = 3000
+    /// How long it repeats a release that is refused. The lock would otherwise stay blocked after the process exits.
+    static let refusedReleaseMax = Duration.seconds(10)
     /// The pause between two calls of a scope that waits for an absent cluster.
     static let outagePauseMilliseconds: Int64 = 100
     /// A lock request that fails after this long has been waiting, so its failure is that of a proxy or a connection.

@@ -69,7 +69,8 @@ public final class ConcordClient: Sendable {
         self.inherited = try InheritedLocks(variables, for: endpoints, usesTLS: options.tls != TLSOptions())
         self.tokens = try TokenTransport(transport, token: options.token, file: options.tokenFile)
         self.executor = RequestExecutor(
-            ring: EndpointRing(endpoints), transport: tokens, session: ClientSession(environment: environment),
+            ring: EndpointRing(endpoints), transport: inherited.addingDoubtful(to: tokens),
+            session: ClientSession(environment: environment),
             options: try options.checked(), environment: environment, known: KnownCluster(),
             events: EventReporter(options.onEvent, members: endpoints, environment))
         self.leases = LeasePool(executor: executor, tokens: tokens)

@@ -122,7 +122,7 @@ package struct Tool: Sendable {
         hasCredentials = (authenticated as? TokenTransport)?.identity != nil || options.tls.certificateFile != nil
         fixedToken = (authenticated as? TokenTransport)?.fixedToken
         self.transport = ToolTransport(
-            authenticated,
+            locks.inherited.addingDoubtful(to: authenticated),
             tokens: locks.tokens(adding: parsed[ToolDeclaration.fencingTokens] ?? []), cluster: locks.cluster)
         // The transport sends the inherited tokens, so the client must not.
         client = try ConcordClient(

@@ -22,7 +22,7 @@ final class ToolTransport: ConcordTransport {
         _ request: TransportRequest, to endpoint: ConcordEndpoint, timeout: Duration
     ) async throws(TransportFailure) -> TransportReply {
         var request = request
-        if request.method != "GET", isGuarded(request.target) {
+        if request.isFenceable {
             if !tokens.isEmpty {
                 request.headers.append((FencingTokenText.headerName, FencingTokenText.header(tokens)))
             }
@@ -31,10 +31,6 @@ final class ToolTransport: ConcordTransport {
         return try await recordAttempt(at: endpoint) { () throws(TransportFailure) in
             try await base.send(request, to: endpoint, timeout: timeout)
         }
-    }
-
-    private func isGuarded(_ target: String) -> Bool {
-        ["/v1/kv", "/v1/guards", "/v1/txn", "/v1/topics", "/v1/import", "/v1/undo"].contains { target.hasPrefix($0) }
     }
 
     func download(

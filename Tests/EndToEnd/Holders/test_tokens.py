@@ -5,7 +5,7 @@ from pathlib import Path
 
 from launcher import until
 from processes import Job, throughout
-from support import KINDS, TTL, Case, each
+from support import KINDS, LONG_TTL, TTL, Case, each
 
 # A token file is read again every 10 s.
 PAST_A_REREAD = 10 + TTL + 1
@@ -86,6 +86,20 @@ class Tokens(Case):
         self.assertTrue(holder.is_running(), holder.err)
         Path('next').replace('token')
         until(lambda: self.claims(kind), 'concord holds again')
+
+    @each(('lock', 'semaphore'), ('held', 'taken'))
+    def test_a_release_outlasts_a_token_that_comes_late(self, kind, fate):
+        Path('token').write_text(self.token)
+        job = Job('work')
+        holder = self.hold(kind, job, '--token-file', 'token', ttl=LONG_TTL)
+        if fate == 'taken':
+            self.take_away(kind)
+        self.admin('token', 'rotate', 'worker', '--overlap', '0s', '--out', 'next')
+        job.finish()
+        throughout(1, holder.is_running, 'concord tries to release')
+        Path('next').replace('token')
+        self.assertEqual(holder.wait(), 125 if fate == 'taken' else 0)
+        self.assertEqual(self.claims(kind), [])
 
     def test_a_token_without_rights_cannot_evict(self):
         lease = self.member.take('/x')

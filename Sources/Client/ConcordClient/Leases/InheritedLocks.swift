@@ -10,8 +10,9 @@ package struct InheritedLocks: Sendable {
 
     package private(set) var tokens: [FencingTokenText] = []
     package private(set) var cluster: String?
+    /// The locks, if the client has none of the `CONCORD_ENDPOINTS` and so may use another cluster.
+    private var doubtful: (tokens: [FencingTokenText], cluster: String)?
 
-    /// There are none for a client that has none of the `CONCORD_ENDPOINTS`, since it uses another cluster.
     package init(_ variables: [String: String], for endpoints: [ConcordEndpoint], usesTLS: Bool) throws(ConcordError) {
         let paths = (variables[Self.lockName] ?? "").split(separator: " ")
         let numbers = (variables[Self.tokenName] ?? "").split(separator: " ")
@@ -28,8 +29,18 @@ package struct InheritedLocks: Sendable {
         let around = (variables["CONCORD_ENDPOINTS"] ?? "").split(separator: ",").compactMap {
             ConcordEndpoint(setting: String($0), usesTLS: usesTLS)
         }
-        guard !named.isEmpty, around.isEmpty || endpoints.contains(where: around.contains) else { return }
-        tokens = named
-        cluster = variables[Self.clusterName].flatMap { $0.isEmpty ? nil : $0 }
+        guard !named.isEmpty else { return }
+        let issuer = variables[Self.clusterName].flatMap { $0.isEmpty ? nil : $0 }
+        if around.isEmpty || endpoints.contains(where: around.contains) {
+            tokens = named
+            cluster = issuer
+        } else if let issuer {
+            doubtful = (named, issuer)
+        }
+    }
+
+    /// Returns a transport that adds the locks which are not in `tokens`, if they turn out to be of its cluster.
+    package func addingDoubtful(to transport: any ConcordTransport) -> any ConcordTransport {
+        doubtful.map { InheritingTransport(transport, tokens: $0.tokens, cluster: $0.cluster) } ?? transport
     }
 }

@@ -202,8 +202,6 @@ final class KeptLease: Sendable {
 
     // MARK: What the scope holds
 
-    var holding: Holding? { state.withLock { $0.holding?.what } }
-
     /// Makes the lease count as lost once `holding` is gone.
     func hold(_ holding: Holding) {
         state.withLock { $0.holding = (holding, holding.revision) }

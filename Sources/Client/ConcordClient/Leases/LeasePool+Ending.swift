@@ -23,24 +23,29 @@ extension LeasePool {
     private func release(_ lease: KeptLease, _ holding: Holding?, reuses: Bool) async -> String? {
         let limited = executor.limited(to: .milliseconds(ClientLimits.releaseMilliseconds))
         let reuses = reuses && lease.isReusable
+        let patience = min(lease.cutoff, executor.environment.now() + ClientLimits.refusedReleaseMax)
         do throws(ConcordError) {
             if let holding, reuses {
                 var target = try RequestTarget("/v1/locks", path: holding.path)
                 target.add("lease", lease.id)
                 target.add("token", "\(holding.revision)")
                 let request = TransportRequest(method: "DELETE", target: target.text).meant(for: lease.cluster)
-                _ = try await limited.run(RequestExecutor.Call(request: request, isWrite: true))
+                _ = try await outlastingRefusals(until: patience) { () throws(ConcordError) in
+                    try await limited.run(RequestExecutor.Call(request: request, isWrite: true))
+                }
             } else if let holding {
                 let request = try holding.request().meant(for: lease.cluster)
-                let reply = try await limited.run(RequestExecutor.Call(request: request, isWrite: false))
+                let reply = try await outlastingRefusals(until: patience) { () throws(ConcordError) in
+                    try await limited.run(RequestExecutor.Call(request: request, isWrite: false))
+                }
                 guard try holding.isHeld(by: lease, reply) else { return await endAndWait(lease) ?? holding.lossCause }
             }
         } catch {
-            guard !error.isOutage else {
+            guard !error.isOutage, !error.isTurnedAway else {
                 end(lease)
                 return nil
             }
-            let isGone = error.code == .notFound || error.code == .staleToken
+            let isGone = [.notFound, .staleToken].contains(error.code) && !(reuses && error.outcomeUnknown)
             return await endAndWait(lease) ?? error.leaseLossCause ?? (isGone ? holding?.lossCause : nil)
         }
         guard reuses else { return await endAndWait(lease) }
@@ -48,12 +53,36 @@ extension LeasePool {
         return nil
     }
 
+    /// Repeats a call while its token is not accepted or a proxy answers, since a new token may be on its way.
+    /// - Throws: the last error, with an unknown outcome if an earlier attempt may have reached the cluster.
+    private func outlastingRefusals<Value>(until end: Duration, _ call: () async throws(ConcordError) -> Value)
+        async throws(ConcordError) -> Value
+    {
+        var pause = Duration.milliseconds(ClientLimits.outagePauseMilliseconds)
+        var isInDoubt = false
+        while true {
+            do {
+                return try await call()
+            } catch {
+                isInDoubt = isInDoubt || error.outcomeUnknown || error.isTurnedAway && error.code != .unauthenticated
+                guard error.isTurnedAway, executor.environment.now() + pause < end else {
+                    throw error.withUnknownOutcome(isInDoubt)
+                }
+                await executor.environment.sleep(pause)
+                pause = min(pause * 2, ClientLimits.refusalPause)
+            }
+        }
+    }
+
     /// Revokes a lease in the background, so that requests still in flight under it have no lasting effect.
     func end(_ lease: KeptLease) {
         keeper.drop(lease)
         noteEnding(lease, true)
         Task.detached {
-            _ = try? await LeasePool.sendEnd(of: lease, self.executor)
+            let patience = min(lease.cutoff, self.executor.environment.now() + self.executor.options.timeout)
+            try? await self.outlastingRefusals(until: patience) { () throws(ConcordError) in
+                try await LeasePool.sendEnd(of: lease, self.executor)
+            }
             self.noteEnding(lease, false)
         }
     }
@@ -66,16 +95,21 @@ extension LeasePool {
         let limited = executor.limited(to: .milliseconds(ClientLimits.releaseMilliseconds))
         guard let error = await Task.detached(operation: { await LeasePool.failure(ending: lease, limited) }).value
         else { return nil }
-        if error.isOutage { end(lease) }
+        if error.isOutage || error.isTurnedAway { end(lease) }
         return error.leaseLossCause
     }
 
     /// Revokes the idle leases and those whose revocation is unfinished, because the process is about to exit.
-    func endAll(within timeout: Duration) async {
+    /// - Returns: the reason, if one was refused.
+    func endAll(within timeout: Duration) async -> ConcordError? {
         let limited = executor.limited(to: timeout)
         let leases = takeUnused().filter { !$0.isAboutToExpire }
         let tasks = leases.map { lease in Task.detached { await LeasePool.failure(ending: lease, limited) } }
-        for task in tasks { _ = await task.value }
+        var refusal: ConcordError?
+        for task in tasks {
+            if let error = await task.value, error.isTurnedAway { refusal = error }
+        }
+        return refusal
     }
 
     private static func failure(ending lease: KeptLease, _ executor: RequestExecutor) async -> ConcordError? {
@@ -105,7 +139,11 @@ extension ConcordClient {
     package var hasHadLease: Bool { leases.hasGranted }
 
     /// Ends the leases that no scope uses, so that an exiting process leaves nothing behind.
-    package func endUnusedLeases(within timeout: Duration) async { await leases.endAll(within: timeout) }
+    /// - Returns: the reason, if that was refused.
+    @discardableResult
+    package func endUnusedLeases(within timeout: Duration) async -> ConcordError? {
+        await leases.endAll(within: timeout)
+    }
 
     /// Makes `owner` lose its leases at once, and revokes them through this client.
     package func revokeLeases(of owner: ConcordClient) {

@@ -1,6 +1,6 @@
-extension ConcordClient {
-    static let permitPrefix = "permit-"
+import ConcordAPI
 
+extension ConcordClient {
     /// Acquires a permit of a FIFO counting semaphore and runs `body`. `body` is cancelled before its permit can
     /// expire, and at the next renewal if somebody deletes its node.
     ///
@@ -29,7 +29,7 @@ extension ConcordClient {
     private func waitForPermit(
         _ semaphore: String, _ limit: Int, _ lease: ConcordLease, until deadline: Duration?
     ) async throws -> ConcordLease {
-        let place = try await lease.join(semaphore, prefix: ConcordClient.permitPrefix, ConcordValue("\(limit)"))
+        let place = try await lease.join(semaphore, prefix: LeaseStatusDocument.permitPrefix, ConcordValue("\(limit)"))
         while true {
             let holders = try await retrying(until: deadline) {
                 try await oldestChildren(of: semaphore, count: limit, values: true)
@@ -47,6 +47,15 @@ extension ConcordClient {
             guard try await waitForChange(of: semaphore, .children, after: holders.revision, until: deadline) else {
                 throw ConcordError(.lockTimeout, detail: "no permit of \(semaphore) was free in time", path: semaphore)
             }
+        }
+    }
+
+    /// Whether a semaphore at the path of the lease's lock, or a lock at that of its permit, was claimed before it.
+    package func isSecond(_ lease: ConcordLease) async throws -> Bool {
+        try await retrying(until: nil) {
+            let request = TransportRequest(method: "GET", target: "/v1/leases/\(lease.id)")
+            let reply = try await executor.run(RequestExecutor.Call(request: request, isWrite: false))
+            return try reply.decode(LeaseStatusDocument.self).second == true
         }
     }
 }

@@ -183,7 +183,8 @@ extension ConcordClient {
         _ started: ConcordRun, isolation: isolated (any Actor)? = #isolation,
         _ body: (ConcordRun) async throws -> sending Result
     ) async throws -> sending Result {
-        try await run(started.lock, isolation: isolation) { _ in
+        defer { if let unused = started.takeSharedLock() { leases.end(unused.lease.kept) } }
+        return try await run(started.lock, isolation: isolation) { _ in
             let result: TransferBox<Result>
             do {
                 if started.lead > .zero {
@@ -201,6 +202,17 @@ extension ConcordClient {
             if isInterrupted, !started.lock.lease.kept.isLost { throw ConcordError.taskCancelled }
             return result.take()
         }
+    }
+
+    /// Runs `body` under the job's shared lock, which a run lacks only if it became due just before it started.
+    package func withSharedLock<Result>(
+        _ path: String, of started: ConcordRun, isolation: isolated (any Actor)? = #isolation,
+        _ body: (ConcordLock) async throws -> sending Result
+    ) async throws -> sending Result {
+        guard let lock = started.takeSharedLock() else {
+            return try await withLock(path, ttl: started.lock.lease.kept.ttl, isolation: isolation, body)
+        }
+        return try await run(lock, isolation: isolation, body)
     }
 
     /// Records the result for as long as the lease lasts. If that fails, the scope ends as if the lease were lost.

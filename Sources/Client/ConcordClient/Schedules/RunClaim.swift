@@ -1,5 +1,6 @@
 import ConcordAPI
 import ConcordModel
+import Foundation
 
 /// Asks for the run of the current period or occurrence until it has started, or is not this caller's to start.
 ///
@@ -14,6 +15,8 @@ struct RunClaim: Sendable {
     private let onOutage: @Sendable (ConcordError) -> Void
     private let stop: ConcordStop?
     private let looksFirst: Bool
+    private let sharedPath: String?
+    private var sharedLock: ConcordLock?
     private var patience: WaitPatience
     /// The end of the caller's wait or, if that is sooner, of the time in which the run can start.
     private var lockDeadline: Duration?
@@ -34,6 +37,7 @@ struct RunClaim: Sendable {
         onOutage = job.onOutage
         stop = job.stop
         looksFirst = job.looksFirst
+        sharedPath = job.sharedLock
         request = RunStartRequest(timetable, retries: job.retries)
         request.named = job.named
         request.afterMilliseconds = after
@@ -63,9 +67,11 @@ struct RunClaim: Sendable {
             }
             do throws(ConcordError) {
                 if let run = try await run(under: lease) { return run }
+                if let unused = sharedLock.take() { await giveUp(unused.lease.kept) }
                 await giveUp(lease)
                 return nil
             } catch {
+                if let unused = sharedLock.take() { client.leases.end(unused.lease.kept) }
                 client.leases.end(lease)
                 guard !mayHaveStarted, error.code == .leaseExpired, patience.startsOver(),
                     deadline == nil || hasTimeLeft
@@ -100,6 +106,7 @@ struct RunClaim: Sendable {
     }
 
     private mutating func run(under lease: KeptLease) async throws(ConcordError) -> ConcordRun? {
+        if let sharedPath, try await !awaitSharedLock(sharedPath, under: lease) { return nil }
         var start = try await ask(under: lease)
         if start.outcome == .blocked {
             // From then on, the callers of the next period take over.
@@ -107,9 +114,7 @@ struct RunClaim: Sendable {
             if case .periods(let schedule) = timetable {
                 left -= Double(schedule.early(atLevel: ModelLimits.featureLevel))
             }
-            let end = now + .milliseconds(start.waitMilliseconds.map(Double.init) ?? left)
-            lockDeadline = min(lockDeadline ?? end, end)
-            deadline = lockDeadline
+            limitWait(to: .milliseconds(start.waitMilliseconds.map(Double.init) ?? left))
             guard hasTimeLeft, let token = try await awaitLock(under: lease) else { return nil }
             lease.hold(Holding(kind: .lock, path: path, revision: UInt64(token.rawValue)))
             start = try await ask(under: lease)
@@ -124,7 +129,46 @@ struct RunClaim: Sendable {
         lease.hold(Holding(kind: .lock, path: path, revision: UInt64(token)))
         let lock = ConcordLock(
             path: path, token: FencingToken(rawValue: token), lease: ConcordLease(lease, client: client))
-        return ConcordRun(lock, start)
+        return ConcordRun(lock, start, sharedLock: sharedLock.take())
+    }
+
+    private mutating func limitWait(to left: Duration) {
+        lockDeadline = min(lockDeadline ?? now + left, now + left)
+        deadline = lockDeadline
+    }
+
+    /// If a run is due, takes the job's own lock and then the shared one. A wait that is interrupted thus uses up no run.
+    /// - Returns: false if they were not free in time.
+    private mutating func awaitSharedLock(_ shared: String, under lease: KeptLease) async throws(ConcordError) -> Bool {
+        guard let left = await timeToStart() else { return true }
+        limitWait(to: left)
+        guard let token = try await awaitLock(under: lease) else { return false }
+        lease.hold(Holding(kind: .lock, path: path, revision: UInt64(token.rawValue)))
+        // The caller before this one may have had the run.
+        guard await timeToStart() != nil else { return true }
+        do {
+            let wait = deadline.map { max(.zero, $0 - now) }
+            sharedLock = try await client.claim(shared, nil, ttl, wait: wait, triesOnce: false)
+        } catch {
+            guard error.code == .lockTimeout else { throw error }
+        }
+        return sharedLock != nil
+    }
+
+    /// Returns for how long a run can still start, or `nil` if none seems due. Nothing is started.
+    private mutating func timeToStart() async -> Duration? {
+        guard request.named == nil else { return .milliseconds(ScheduleLimits.namedWaitMilliseconds) }
+        guard case .periods(let schedule) = timetable else {
+            guard let start = try? await send(under: nil), start.outcome == .blocked else { return nil }
+            return .milliseconds(start.waitMilliseconds ?? 0)
+        }
+        guard let time = client.executor.environment.wallMilliseconds() else { return nil }
+        let period = schedule.period(startedAt: time, level: ModelLimits.featureLevel)
+        let runs = ((try? await client.runs(of: path)) ?? []).filter {
+            $0.periodStart >= Date(milliseconds: period.lowerBound)
+        }
+        guard runs.allSatisfy({ request.retry == true && $0.result != .succeeded }) else { return nil }
+        return .milliseconds(period.upperBound - schedule.early(atLevel: ModelLimits.featureLevel) - time)
     }
 
     /// Passes the lock on, if the lease has waited for it in vain.

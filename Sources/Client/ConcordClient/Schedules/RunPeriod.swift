@@ -50,15 +50,20 @@ public final class ConcordRun: Sendable {
     let lead: Duration
     private let code = Mutex<Int?>(nil)
     private let success = Mutex(false)
+    /// The job's shared lock, until a scope takes it over.
+    private let sharedLock: Mutex<ConcordLock?>
 
-    init(_ lock: ConcordLock, _ start: RunStartDocument) {
+    init(_ lock: ConcordLock, _ start: RunStartDocument, sharedLock: ConcordLock? = nil) {
         self.lock = lock
+        self.sharedLock = Mutex(sharedLock)
         occurrence = start.occurrence
         let early = Double(start.periodStartMilliseconds) - Double(start.timeMilliseconds)
         lead = .milliseconds(min(max(0, early), Double(ScheduleLimits.firstEarlyMillisecondsMax)))
         let begin = Date(milliseconds: start.periodStartMilliseconds)
         period = DateInterval(start: begin, end: max(begin, Date(milliseconds: start.periodEndMilliseconds)))
     }
+
+    func takeSharedLock() -> ConcordLock? { sharedLock.withLock { $0.take() } }
 
     /// The exit code of the run's command. With any but 0, the run has failed even if its body returns.
     package var exitCode: Int? {

@@ -142,6 +142,11 @@ package struct LeaseStatusDocument: Codable, Equatable, Sendable {
     package var process: ProcessDocument?
     /// `true` if the lease cannot be renewed any more; otherwise absent.
     package var ending: Bool?
+    /// `true` if the lease has only a lock or a permit, and the other kind was claimed at that path before; otherwise absent.
+    package var second: Bool?
+
+    /// How the name of a semaphore's permit begins.
+    package static let permitPrefix = "permit-"
 
     package init(
         lease: String, ttlMilliseconds: UInt64, remainingMilliseconds: UInt64, revision: UInt64, nodes: [String],
@@ -156,7 +161,7 @@ package struct LeaseStatusDocument: Codable, Equatable, Sendable {
     }
 
     private enum CodingKeys: String, CodingKey {
-        case lease, revision, nodes, locks, instances, process, ending
+        case lease, revision, nodes, locks, instances, process, ending, second
         case ttlMilliseconds = "ttl_ms"
         case remainingMilliseconds = "remaining_ms"
     }

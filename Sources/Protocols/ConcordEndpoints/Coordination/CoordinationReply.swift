@@ -7,6 +7,8 @@ enum CoordinationReply: Equatable, Sendable {
     /// `isOne` distinguishes a single-lease keep-alive from a batch.
     case keepAlive(isOne: Bool)
     case lease
+    /// A lease whose lock or permit is younger than a claim of the other kind.
+    case secondLease
     case leases
     case endedLease(LeaseID)
     case lockClaim(LeaseID)
@@ -60,6 +62,10 @@ extension PendingReply {
 
     @inline(__always) var isRunStart: Bool {
         if case .coordination(.runStart) = kind { true } else { false }
+    }
+
+    @inline(__always) var showsLease: Bool {
+        if case .coordination(.lease) = kind { true } else { false }
     }
 
     var isMachineChange: Bool {

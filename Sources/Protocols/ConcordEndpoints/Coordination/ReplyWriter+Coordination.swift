@@ -54,7 +54,8 @@ extension ReplyWriter {
             write(
                 200, MachineChangeDocument(name: String(decoding: name, as: UTF8.self), revision: revision),
                 into: &writer)
-        case .machines, .keepAlive, .lease, .leases, .lock, .locks, .guards, .service, .services, .serviceChanges,
+        case .machines, .keepAlive, .lease, .secondLease, .leases, .lock, .locks, .guards, .service, .services,
+            .serviceChanges,
             .machine, .runStart, .unknownZone, .schedule, .schedules:
             writeMismatch(into: &writer)
         }
@@ -124,7 +125,7 @@ extension ReplyWriter {
         _ answer: CoordinationAnswer, for reply: CoordinationReply, key: Key, into writer: inout ByteWriter
     ) {
         switch (answer, reply) {
-        case (.lease(let view), .lease):
+        case (.lease(let view), .lease), (.lease(let view), .secondLease):
             var document = LeaseStatusDocument(
                 lease: view.id.text, ttlMilliseconds: view.ttlMilliseconds,
                 remainingMilliseconds: min(view.remainingMilliseconds ?? 0, view.ttlMilliseconds),
@@ -136,6 +137,7 @@ extension ReplyWriter {
             document.instances = instances.isEmpty ? nil : instances
             document.process = ProcessDocument(header: view.process[...])
             document.ending = view.isRenewable ? nil : true
+            document.second = reply == .secondLease ? true : nil
             write(200, document, into: &writer)
         case (.leaseExpired, _): write(Problem(.leaseExpired, Problem.leaseExpiredDetail), into: &writer)
         case (.leaseNotFound, _): write(Problem(.leaseNotFound, Problem.leaseNotFoundDetail), into: &writer)

@@ -25,6 +25,7 @@ extension HTTPFrontEnd {
         }
         gateway.dropSlowReaders()
         guard connection.channel.stage != .closed else { return }
+        if exchange.pending.showsLease, respondIfSecond(with: reply, to: exchange) { return }
         let bytes = reply.result.estimatedBytes
         if bytes > OverloadLimits.smallBytes, case .answer = reply.result,
             gateway.exceedsResponseBytes(for: connection.channel)

@@ -20,6 +20,7 @@ final class AnswerReporter: Sendable {
     private let latest = Mutex<RunStartDocument?>(nil)
     private let announced = Mutex<Int64?>(nil)
     private let isOutageReported = Mutex(false)
+    private let reportedError = Mutex<String?>(nil)
 
     init(console: Console, path: String, _ parsed: ParsedArguments) {
         self.console = console
@@ -49,7 +50,13 @@ final class AnswerReporter: Sendable {
         say("waiting for the cluster: \(error.detail)")
     }
 
+    /// Reports an error after which `--repeat` goes on, unless it is the same as the last and no answer came between.
+    func report(error text: String) {
+        if reportedError.withLock({ exchange(&$0, with: text) }) != text { say(text) }
+    }
+
     func report(_ answer: RunStartDocument) {
+        reportedError.withLock { $0 = nil }
         latest.withLock { $0 = answer }
         isOutageReported.withLock { $0 = false }
         if answer.conflict == true {

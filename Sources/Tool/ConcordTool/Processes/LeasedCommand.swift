@@ -3,7 +3,6 @@ import ConcordAPI
 import ConcordCalendar
 import ConcordClient
 import ConcordCommandLine
-import ConcordModel
 import Foundation
 
 /// What a child command holds while it runs.
@@ -42,7 +41,9 @@ extension Tool {
             return false
         }
         let outcome = await work.value
-        await client.endUnusedLeases(within: .milliseconds(500))
+        if let refusal = await client.endUnusedLeases(within: .milliseconds(500)), case .success = outcome {
+            note("\(path) may stay taken until its TTL ends, because its release was refused: \(refusal.translated)")
+        }
         if let signal = process.interruption { concord_die_of(signal, 0) }
         switch outcome {
         case .success where process.isOverdue:
@@ -97,13 +98,22 @@ extension Tool {
                 let left = deadline.map { max(.zero, $0 - clock.now) }
                 return .success(
                     try await attempt(claim, path, triesOnce: wait == .zero, left, process) { lease, locks in
-                        try await waitForOtherKind(claim, path, lease, until: deadline) { notice.cancel() }
+                        try await yieldIfSecond(claim, path, lease)
                         notice.cancel()
                         held = lease
                         hasLed = true
                         isRefused = false
                         return try await supervise(words, process, lease, locks)
                     })
+            } catch is SecondClaim {
+                let detail = "\(path.text) is in use as a \(parsed.command == ["semaphore"] ? "lock" : "semaphore")"
+                let left = deadline.map { $0 - clock.now } ?? ToolLimits.secondClaimPause
+                guard left > .zero else { return .failure(ConcordError(.lockTimeout, detail: detail)) }
+                if !notice.isCancelled { note("waiting for its turn, because \(detail)") }
+                notice.cancel()
+                guard (try? await Task.sleep(for: min(left, ToolLimits.secondClaimPause))) != nil else {
+                    return .failure(SecondClaim.cancelled)
+                }
             } catch let error as ConcordError {
                 if process.hasStarted {
                     guard error.code == .leaseExpired else { return .failure(error) }
@@ -132,21 +142,13 @@ extension Tool {
     }
 
     /// Keeps a lock and a semaphore on one path from running side by side, unless one encloses the other.
-    private func waitForOtherKind(
-        _ claim: CommandClaim, _ path: NodePath, _ lease: ConcordLease, until deadline: ContinuousClock.Instant?,
-        onWait: () -> Void
-    ) async throws {
+    /// - Throws: `SecondClaim`, so that the claim is given up. The earlier holder's command may need it to finish.
+    private func yieldIfSecond(_ claim: CommandClaim, _ path: NodePath, _ lease: ConcordLease) async throws {
         guard !locks.tokens.contains(where: { $0.lock == path }), !locks.permits.contains(path) else { return }
-        let isPermit = if case .permit = claim { true } else { false }
-        // A run has been recorded, so giving up would lose it.
-        let isRun = if case .run = claim { true } else { false }
-        let wait = isRun ? nil : deadline.map { max(.zero, $0 - .now) }
-        try await client.waitForOtherKind(at: path.text, before: lease, wait: wait) {
-            try await CallerRights(of: client).allow(Right(isPermit ? .locks : .kv, .read, Key(path.bytes)))
-        } onWait: {
-            onWait()
-            guard wait != .zero, !isRun || console.errorIsTerminal else { return }
-            note("waiting for \(path.text), which is in use as a \(isPermit ? "lock" : "semaphore")")
+        while try await client.isSecond(lease) {
+            // A run has been recorded, so giving up would lose it.
+            guard case .run = claim else { throw SecondClaim() }
+            guard (try? await Task.sleep(for: ToolLimits.secondClaimPause)) != nil else { throw SecondClaim.cancelled }
         }
     }
 
@@ -171,7 +173,7 @@ extension Tool {
                 locks.occurrence = run.occurrence
                 guard job.path != path.text else { return try await body(run.lock.lease, locks) }
                 // The shared lock keeps out all runs, so the watchdog follows its lease.
-                return try await client.withLock(path.text, ttl: leaseTTL) {
+                return try await client.withSharedLock(path.text, of: run) {
                     try await body($0.lease, entering($0, within: locks))
                 }
             }
@@ -285,4 +287,9 @@ extension Tool {
         }
         return holders
     }
+}
+
+/// A lock was granted beside an older permit of the same path, or a permit beside an older lock.
+private struct SecondClaim: Error {
+    static let cancelled = ConcordError(.cancelled, detail: "the wait was interrupted")
 }

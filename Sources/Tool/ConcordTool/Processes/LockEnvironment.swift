@@ -8,6 +8,7 @@ struct LockEnvironment {
     static let occurrenceName = "CONCORD_OCCURRENCE"
     static let permitsName = "CONCORD_SEMAPHORE"
 
+    let inherited: InheritedLocks
     private(set) var tokens: [FencingTokenText]
     /// The semaphores of which enclosing commands hold a permit.
     var permits: [NodePath]
@@ -16,9 +17,8 @@ struct LockEnvironment {
     var period: String?
     var occurrence: String?
 
-    /// Reads the inherited locks. They are ignored if the command line targets a different cluster.
     init(_ environment: [String: String], for parsed: ParsedArguments) throws(ConcordError) {
-        let inherited = try InheritedLocks(environment, for: parsed.endpoints, usesTLS: parsed.hasTLSFiles)
+        inherited = try InheritedLocks(environment, for: parsed.endpoints, usesTLS: parsed.hasTLSFiles)
         tokens = inherited.tokens
         cluster = inherited.cluster
         permits = (environment[LockEnvironment.permitsName] ?? "").utf8.split(separator: UInt8(ascii: " ")).compactMap {

@@ -95,6 +95,9 @@ extension Tool {
         } else {
             return .lock
         }
+        if parsed[ToolDeclaration.jobName] != nil {
+            job.sharedLock = try Tool.lockPath(parsed[ToolDeclaration.lockPath], kind: "lock").text
+        }
         job.retries = parsed[ToolDeclaration.retry]
         job.ttl = commandTTL
         job.wait = parsed[ToolDeclaration.lockWait]
@@ -177,7 +180,7 @@ extension Tool {
         }
         var runs = RunSequence(client, job)
         while true {
-            let run = try await runs.next { reporter.say("\(($0 as? ConcordError)?.translated ?? $0)") }
+            let run = try await runs.next { reporter.report(error: "\(($0 as? ConcordError)?.translated ?? $0)") }
             let subject = "the run of \(job.path) for \(run.occurrence ?? run.period.start.ISO8601Format())"
             do {
                 let ending = try await client.perform(run) { try await perform($0) }

@@ -1,10 +1,16 @@
 """The grant that takes a lock with its lease, against scripted members."""
 
 import asyncio
+import gc
 import os
+import signal
 import sys
 import threading
 import time
+import warnings
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from urllib.parse import parse_qs
 
 import concord
 from launcher import PATIENCE, Process, until
@@ -13,11 +19,41 @@ from scripted import BROKEN, SILENT, TTL, Answer, Scripted, problem, suspend
 GRANT, CLAIM, REVOCATION = "POST /v1/leases", "POST /v1/locks", "DELETE /v1/leases"
 HELD = Answer({"lease": "a", "revision": 1, "lock_held": True}, 201)
 
-INTERRUPTED = """
-import signal, sys, concord
+# The process that asks for the lock ends at SIGUSR1.
+ENDING = """
+import multiprocessing.util, signal, sys, threading, concord
 
-signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
-concord.Client(sys.argv[1:]).lead("/a", print, ttl=200)
+way, start_method, *endpoints = sys.argv[1:]
+client = concord.Client(endpoints)
+client.get("/a")
+
+def lead():
+    client.lead("/a", print, ttl=200)
+
+def signalled():
+    signal.signal(signal.SIGUSR1, lambda *_: sys.exit(0))
+    lead()
+
+def beside_daemon():
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
+    threading.Thread(target=lead, daemon=True).start()
+    signal.sigwait([signal.SIGUSR1])
+
+def only_in_last_thread():
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
+    threading.Thread(target=lambda: threading.main_thread().join() or beside_daemon()).start()
+
+def in_last_thread():
+    client.get("/a")
+    only_in_last_thread()
+
+if __name__ == "__main__" and start_method:
+    child = multiprocessing.get_context(start_method).Process(target=globals()[way])
+    child.start()
+    child.join()
+    sys.exit(child.exitcode)
+elif __name__ == "__main__":
+    globals()[way]()
 """
 
 
@@ -29,6 +65,9 @@ class Grants(Scripted):
     def lost(self, answer):
         """The grant takes effect, and the client gets this instead of its answer."""
         return lambda seen: self.usual(seen) and answer
+
+    def leave_grants_unanswered(self):
+        self.script(GRANT, then=lambda seen: self.lost(SILENT)(seen) if "Concord-Lock" in seen.headers else None)
 
     def assert_orphan_is_revoked(self):
         first = self.requests(GRANT)[0]
@@ -76,7 +115,7 @@ class Grants(Scripted):
             task.cancel()
             await asyncio.wait([task])
 
-        self.script(GRANT, then=lambda seen: self.lost(SILENT)(seen) if "Concord-Lock" in seen.headers else None)
+        self.leave_grants_unanswered()
         asyncio.run(cancel())
         self.assert_orphan_is_revoked()
 
@@ -108,26 +147,79 @@ class Grants(Scripted):
             self.assertEqual(int(lock.id, 16), used)
             self.arrived(f"{REVOCATION}/{slow:016x}")
 
-    def test_close_waits_for_a_grant_in_flight_and_its_revocation(self):
-        def contend():
-            self.assertRaisesRegex(concord.ConcordError, "closed", self.client.lock("/a", ttl=TTL).__enter__)
+    def test_a_page_of_a_proxy_in_place_of_the_answer_leaves_no_lock(self):
+        self.script(GRANT, self.lost(Answer(b"<html>", 403)))
+        with self.assertRaisesRegex(concord.ConcordError, "http_403") as caught, self.client.lock("/a", ttl=TTL):
+            pass
+        self.assertFalse(caught.exception.outcome_unknown)
+        self.assert_orphan_is_revoked()
 
-        answer = self.hold_back(GRANT)
-        threading.Thread(target=contend).start()
-        self.arrived(GRANT)
-        threading.Timer(0.2, answer.set).start()
-        began = time.monotonic()
-        self.client.close()
-        # On a busy machine, `close` may have given up.
-        self.assertTrue(self.requests(REVOCATION) or time.monotonic() - began >= 2)
+    def test_close_ends_a_grant_in_flight_and_waits_for_its_revocation(self):
+        self.leave_grants_unanswered()
+        with ThreadPoolExecutor() as threads:
+            contender = threads.submit(self.client.lock("/a", ttl=TTL).__enter__)
+            self.arrived(GRANT)
+            began = time.monotonic()
+            self.client.close()
+            # On a busy machine, `close` may have given up.
+            self.assertTrue(self.requests(REVOCATION) or time.monotonic() - began >= 2)
+            self.assertRaisesRegex(concord.ConcordError, "closed", contender.result)
+        self.assert_orphan_is_revoked()
+
+    def end_process(self, way, start_method, *, during):
+        Path("ending.py").write_text(ENDING)
+        child = Process(way, [sys.executable, "ending.py", way, start_method, *self.endpoints], env=os.environ)
+        self.arrived(during)
+        os.kill(int(parse_qs(self.requests(GRANT)[0].headers["Concord-Process"])["pid"][0]), signal.SIGUSR1)
+        self.assertEqual((child.wait(PATIENCE), child.err), (0, ""))
+
+    def assert_ending_leaves_no_lock(self, way, start_method=""):
+        self.leave_grants_unanswered()
+        self.end_process(way, start_method, during=GRANT)
+        self.assert_orphan_is_revoked()
 
     def test_a_process_that_exits_during_its_grant_leaves_no_lock(self):
-        self.script(GRANT, then=lambda seen: self.lost(SILENT)(seen) if "Concord-Lock" in seen.headers else None)
-        child = Process("interrupted", [sys.executable, "-c", INTERRUPTED, *self.endpoints], env=os.environ)
-        self.arrived(GRANT)
-        child.terminate()
-        self.assertEqual(child.wait(PATIENCE), 0)
-        self.assert_orphan_is_revoked()
+        self.assert_ending_leaves_no_lock("signalled")
+
+    def test_a_process_that_ends_during_the_grant_of_a_daemon_thread_leaves_no_lock(self):
+        self.assert_ending_leaves_no_lock("beside_daemon")
+
+    def test_a_forked_child_of_multiprocessing_leaves_no_lock(self):
+        self.assert_ending_leaves_no_lock("signalled", "fork")
+
+    def test_a_child_of_a_fork_server_that_has_used_the_client_during_its_import_leaves_no_lock(self):
+        self.assert_ending_leaves_no_lock("signalled", "forkserver")
+
+    def test_a_child_of_multiprocessing_cleans_up_after_its_last_thread(self):
+        self.assert_ending_leaves_no_lock("in_last_thread", "fork")
+
+    def test_a_child_of_multiprocessing_cleans_up_if_only_its_last_thread_uses_the_client(self):
+        self.assert_ending_leaves_no_lock("only_in_last_thread", "fork")
+
+    def test_a_daemon_thread_leaves_the_queue_when_its_process_ends(self):
+        self.script(GRANT, then=HELD)
+        self.script(CLAIM, then=SILENT)
+        self.end_process("beside_daemon", "", during=CLAIM)
+        self.arrived(REVOCATION)
+        self.assertEqual(len({it.headers["Concord-Client"] for it in self.requests(GRANT)}), 1)
+
+    def test_a_lock_that_is_cancelled_before_its_first_step_causes_no_warning(self):
+        async def cancel():
+            task = asyncio.create_task(self.tasks.lock("/a", ttl=TTL).__aenter__())
+            await asyncio.sleep(0)
+            task.cancel()
+            await asyncio.wait([task])
+
+        busy, cancelled = threading.Event(), threading.Event()
+        with warnings.catch_warnings(record=True) as caught:
+            warnings.simplefilter("always", RuntimeWarning)
+            concord._runtime.runtime().post(lambda: busy.set() or cancelled.wait(PATIENCE))
+            busy.wait(PATIENCE)
+            asyncio.run(cancel())
+            cancelled.set()
+            self.client.get("/a")
+            gc.collect()
+        self.assertEqual([str(it.message) for it in caught if it.category is RuntimeWarning], [])
 
     def test_unanswered_grants_do_not_pile_up(self):
         def ids(*, with_lock):

@@ -7,6 +7,7 @@ import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
+from unittest import mock
 
 import concord
 import launcher
@@ -87,6 +88,14 @@ except concord.Fenced as error:
 
 
 class Locks(Real):
+    def test_the_lock_of_a_command_binds_a_client_of_its_cluster_under_any_name_and_no_other(self):
+        with self.client.lock(self.path) as lock:
+            variables = {"CONCORD_LOCK": self.path, "CONCORD_FENCING_TOKEN": str(lock.token)}
+        with mock.patch.dict(os.environ, variables, CONCORD_LOCK_CLUSTER=lock.cluster):
+            self.assertRaises(concord.Fenced, concord.Client(f"localhost:{self.admin.port}").put, self.path, "a")
+        with mock.patch.dict(os.environ, variables, CONCORD_LOCK_CLUSTER="f" * 32):
+            self.assertEqual(concord.Client(f"localhost:{self.admin.port}").increment(self.path), 1)
+
     def test_a_program_under_the_command_is_fenced(self):
         def under(lock):
             return [launcher.PROGRAMS / "concord", "lock", "--ttl", "10m", lock, "--"]

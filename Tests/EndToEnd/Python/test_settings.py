@@ -11,7 +11,7 @@ from unittest import mock
 
 import concord
 from launcher import until
-from scripted import Scripted, problem, suspend
+from scripted import TTL, Answer, Scripted, problem, suspend
 
 OLD, NEW = (f"concord_app_{digit * 64}" for digit in "01")
 
@@ -141,14 +141,48 @@ class Settings(Scripted):
             with concord.detached():
                 client.put("/a", "")
             self.assertEqual(sent(), [None, None])
-            concord.Client(self.endpoints[1]).put("/a", "")
-            self.assertEqual(sent(), [None, None])
             for wrong in ["5", "5 x", ""]:
                 os.environ["CONCORD_FENCING_TOKEN"] = wrong
                 self.assertRaisesRegex(ValueError, "do not match", concord.Client)
             os.environ["CONCORD_LOCK"] = ""
             concord.Client().put("/a", "")
             self.assertEqual(sent(), [None, None])
+
+    def client_elsewhere(self, cluster):
+        """It shares no endpoint with the command, whose lock is from that cluster."""
+        variables = {"CONCORD_LOCK": "/c", "CONCORD_FENCING_TOKEN": "3", "CONCORD_ENDPOINTS": self.endpoints[0]}
+        with mock.patch.dict(os.environ, variables, CONCORD_LOCK_CLUSTER=cluster):
+            return concord.Client(self.endpoints[1])
+
+    def bindings(self):
+        """A busy machine may bring about a second attempt at a write."""
+        writes = {it.headers["Concord-Client"]: it.headers for it in self.requests("PUT")}
+        return [(it.get("Concord-Fencing-Token"), it.get("Concord-Cluster")) for it in writes.values()]
+
+    def test_a_client_that_reaches_the_cluster_of_the_command_under_another_name_inherits(self):
+        client = self.client_elsewhere("c1")
+        self.script("PUT", then=problem(409, "stale_token"))
+        self.assertRaises(concord.Fenced, client.put, "/a", "")
+        self.script("PUT", then=Answer({"code": "other_cluster"}, 409, {"Concord-Cluster": "c2"}))
+        self.assertRaises(concord.LeaseLost, client.put, "/a", "")
+        self.assertEqual(self.bindings(), [('3; lock="/c"', "c1")] * 2)
+
+    def test_a_client_of_another_cluster_writes_again_without_the_tokens_of_the_command(self):
+        client = self.client_elsewhere("c2")
+        self.script("PUT", then=lambda it: problem(409, "other_cluster") if "Concord-Cluster" in it.headers else None)
+        client.put("/a", "", fence=concord.Fence("/d", 9))
+        client.put("/a", "")
+        self.assertEqual(self.bindings(), [('9; lock="/d", 3; lock="/c"', "c2"), ('9; lock="/d"', None), (None, None)])
+
+    def test_a_client_of_other_endpoints_inherits_under_a_lease_only_in_the_cluster_of_the_command(self):
+        for cluster, inherited in [("c1", ', 3; lock="/c"'), ("c2", ""), ("", "")]:
+            with self.client_elsewhere(cluster).lock("/a", ttl=TTL) as lock:
+                lock.put("/a", "")
+            self.assertEqual(self.bindings()[-1], (f'7; lock="/a"{inherited}', "c1"))
+
+    def test_a_client_of_other_endpoints_inherits_nothing_from_an_unknown_cluster(self):
+        self.client_elsewhere("").put("/a", "")
+        self.assertEqual(self.bindings(), [(None, None)])
 
     def test_the_cluster_of_the_command_counts_as_seen(self):
         original, successor = "695451ee53205be579f1ea1a9eaa8a35", "695451ee53205ecce51a3185c5000007"

@@ -8,7 +8,7 @@ from unittest import mock
 
 import concord
 from launcher import PATIENCE, until
-from scripted import BROKEN, CLUSTER, SILENT, TTL, Answer, Scripted, lines, problem, suspend
+from scripted import BROKEN, CLUSTER, SILENT, TTL, Answer, Scripted, flush_logs, lines, problem, suspend
 
 WATCH = "GET /v1/watch"
 
@@ -32,6 +32,14 @@ def summary(update):
 
 
 class Watches(Scripted):
+    def test_pages_with_the_status_200_are_logged_as_one_outage(self):
+        page = b"HTTP/1.1 200 OK\r\nContent-Length: 6\r\n\r\n<html>"
+        self.script(WATCH, lambda _: suspend(3) or page, *[page] * 8, lines(mark("synced", 5)), then=SILENT)
+        with self.assertLogs("concord", "INFO") as logs, self.client.watch("/", scope="subtree") as watch:
+            watch.next(PATIENCE)
+            flush_logs()
+        self.assertEqual([it.levelname for it in logs.records], ["WARNING", "INFO"])
+
     def test_a_watch_resumes_after_the_last_whole_revision(self):
         self.script(
             WATCH,

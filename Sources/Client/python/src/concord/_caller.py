@@ -85,7 +85,7 @@ class Caller:
         self.leases: list[KeptLease] = []
         # The locks of the ended blocks that have started this task.
         self._outlived: dict[KeptLease, Fence] = {}
-        self._inherited = () if is_detached.get() else core.settings.inherited
+        self._is_detached = is_detached.get()
         for entry in enclosing():
             lease = entry.tenure
             if not isinstance(lease, KeptLease) or not core.is_bound_by(lease):
@@ -138,6 +138,10 @@ class Caller:
 
     def _leave(self) -> None:
         self._has_left = True
+        self.give_up()
+
+    def give_up(self) -> None:
+        """Abandons what the call owns so far."""
         if self._tenure:
             self._tenure.abandon()
 
@@ -170,23 +174,32 @@ class Caller:
             elif not isinstance(given, Fence):
                 raise TypeError(f"fence must be a Lock or a Fence(lock, token), not {given!r}")
             fences.append(given.fence if isinstance(given, HeldLock) else given)
-        named = {it.lock for it in fences}
-        if inherited := [it for it in self._inherited if it.lock not in named]:
-            fences += inherited
-            request = dataclasses.replace(request, cluster=self.core.settings.inherited_cluster)
-        headers = {**request.headers, **fence_header(fences)}
         done: asyncio.Future[None] = asyncio.Future()
         for lease in self.leases:
             lease.writes.add(done)
             done.add_done_callback(lease.writes.discard)
         try:
-            await self._refuse_after_loss(named)
-            result = await self.send(dataclasses.replace(request, headers=headers, is_write=True), parse)
+            await self._refuse_after_loss({it.lock for it in fences})
+            result = await self._send_fenced(request, parse, fences)
             for lease in self.leases:
                 lease.has_written = True
             return result
         finally:
             done.set_result(None)
+
+    async def _send_fenced(self, request: Request, parse: Callable[[Reply], T], fences: list[Fence]) -> T:
+        inheritance = self.core.settings.inheritance
+        own_cluster = request.cluster or (self.leases[-1].cluster_id if self.leases else None)
+        named = {it.lock for it in fences}
+        inherited = [] if self._is_detached else [it for it in inheritance.fences(own_cluster) if it.lock not in named]
+        headers = {**request.headers, **fence_header(fences + inherited)}
+        cluster = inheritance.cluster if inherited else request.cluster
+        try:
+            return await self.send(dataclasses.replace(request, headers=headers, cluster=cluster, is_write=True), parse)
+        except ConcordError as error:
+            if not (inherited and not own_cluster and error.code == "other_cluster" and inheritance.renounce()):
+                raise
+        return await self._send_fenced(request, parse, fences)
 
     async def _refuse_after_loss(self, held: set[str]) -> None:
         """Work that was started under a lock may write after a clean release, or if it holds that lock again."""

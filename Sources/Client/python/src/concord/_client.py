@@ -42,7 +42,7 @@ class _Base:
         `endpoints` are URLs or HOST:PORT, and default to those of `concordd dev`. The files are read again when they
         are replaced. A call tries the members for `timeout`, at most 60 s, and a write takes effect only once.
 
-        Under the command `concord lock`, every write carries its tokens, unless `endpoints` are of another cluster.
+        Under the command `concord lock`, every write carries its tokens, unless `endpoints` lead to another cluster.
         A client can be pickled for another process. The copy has the same settings, and connections of its own.
         """
         access = AccessToken(token, token_file)

@@ -110,8 +110,8 @@ class Cluster:
         self.id: str | None = None
         # The newest cluster that has answered and has taken over from another. Its ancestors refuse this client.
         self._successor = ""
-        if settings.inherited:
-            self._note_successor((settings.inherited_cluster or "").lower())
+        if settings.inheritance.is_certain:
+            self._note_successor(settings.inheritance.cluster or "")
         self.is_out = False
         self.writers: list[_Writer] = []
         self._calls = asyncio.Semaphore(limits.CALLS_MAX)
@@ -152,7 +152,9 @@ class Cluster:
         """Sends one attempt, and returns at the body of a success. Otherwise raises Retry, OSError or the refusal."""
         token = self.settings.token.current()
         await connection.ask(_encode(request, pool, timeout, token, writer, self._successor))
-        self._note_successor(cluster_of(connection) or "")
+        cluster = cluster_of(connection)
+        self._note_successor(cluster or "")
+        self.settings.inheritance.note_reply(cluster)
         if 200 <= connection.status < 300:
             return
         body = await connection.read_all()
@@ -353,7 +355,8 @@ class _Call(Generic[T]):
             return (result,)
         except (Retry, ConcordError) as refusal:
             error = refusal.error if isinstance(refusal, Retry) else refusal
-            if not error.outcome_unknown:
+            # A proxy may put its page in place of an answer, and a needless clean-up does no harm.
+            if not error.outcome_unknown and not (request.on_doubt and error.code.startswith("http_")):
                 self._doubts.discard(turn)
             if self._goes_without_id(error):
                 return error

@@ -16,7 +16,7 @@ from . import _limits as limits
 from ._cluster import Cluster, Reply, Request
 from ._errors import ConcordError, Unavailable, closed
 from ._leases import RELEASED, KeptLease, insist
-from ._runtime import now
+from ._runtime import Interrupted, Interrupter, now
 from ._values import Fence, holder_of, milliseconds, take, url
 
 # Only the runtime's thread uses this.
@@ -34,6 +34,7 @@ class Keeper:
         self._due = math.inf
         # The unanswered grants whose leases are being looked for.
         self._orphans_count = 0
+        self._closing = Interrupter()
         # Looking the user up can block, so it happens here, on the program's thread.
         self._headers = {"Concord-Process": _process()}
 
@@ -77,7 +78,10 @@ class Keeper:
         parse = functools.partial(KeptLease, self.cluster, ttl, sent)
         try:
             with runtime.owing() if lock else contextlib.nullcontext():
-                return await self.cluster.send(request, parse, timeout=deadline - sent, patience=ttl / 10)
+                async with self._closing.block():
+                    return await self.cluster.send(request, parse, timeout=deadline - sent, patience=ttl / 10)
+        except Interrupted:
+            raise closed() from None
         except ConcordError as error:
             # A lease that nobody knows of owns nothing, or is being revoked.
             error.outcome_unknown = False
@@ -103,7 +107,8 @@ class Keeper:
             await self._renew(batch)
 
     def close(self) -> None:
-        """Revokes nothing, because the work under the leases may still be going on."""
+        """Revokes no lease that it keeps, because the work under that may still be going on."""
+        self._closing.fire()
         for lease in self._leases:
             lease.lose("the client was closed", is_news=False)
 

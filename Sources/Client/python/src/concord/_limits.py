@@ -48,6 +48,8 @@ KEEPER_TICK = 0.25
 RELEASE_WAIT = 3.0
 # How long `close` and the end of the process wait for revocations and log handlers.
 EXIT_WAIT = 2.0
+# How long a daemon thread stays away from a lock after the process has begun to end. That outlasts both such waits.
+EXIT_PAUSE = 2 * EXIT_WAIT + 1
 # Members take no longer `Concord-Lock`.
 LOCK_HEADER_BYTES_MAX = 4096
 # With this many unanswered grants to clean up after, further ones take no lock, so an outage cannot pile them up.

@@ -12,7 +12,7 @@ from ._cluster import Reply, Request
 from ._errors import ConcordError, LeaseLost, LockTimeout, Unavailable
 from ._handles import Lease
 from ._leases import KeptLease, while_alive
-from ._runtime import now
+from ._runtime import Interrupted, now
 from ._values import Duration, Holder, Value, encoded, holder_of, milliseconds, seconds, take, url, value_fields
 
 T = TypeVar("T")
@@ -43,7 +43,8 @@ async def lock(
     `concord.detached`. Under asyncio, start threads with `concord.to_thread`.
 
     `value` is published to `holder`. `ttl` is how long the lock outlasts a crash. After `wait`, this raises
-    LockTimeout, or Unavailable in an outage; 0 tries once. Without it, only a cluster that never answers ends the wait.
+    LockTimeout, or Unavailable in an outage. Without it, only a cluster that never answers ends the wait. 0 tries once,
+    which in an outage takes the client's `timeout`.
     """
     return await Contender(caller, path, ttl, wait).acquire(value)
 
@@ -84,35 +85,47 @@ class Contender:
         return await self.run(attempt, header if len(header) <= limits.LOCK_HEADER_BYTES_MAX else "")
 
     async def run(self, attempt: Callable[[KeptLease], Awaitable[T]], lock_header: str = "") -> T:
-        has_reached_cluster = False
         async with self._caller.until_lost():
             while True:
                 try:
-                    kept = await self._caller.session.keeper.grant(self._ttl, self._timeout(self.deadline), lock_header)
-                except Unavailable:
-                    # Wrong endpoints must not look like a lock that is never free.
-                    if now() >= self.deadline or (self.deadline == math.inf and not has_reached_cluster):
-                        raise
-                    continue
-                has_reached_cluster = True
-                self._caller.own(kept)
-                try:
-                    async with while_alive([kept]):
-                        result = await attempt(kept)
-                    # The process may have been paused since the grant.
-                    kept.check()
-                except LeaseLost as error:
-                    kept.abandon()
-                    if now() >= self.deadline or not self.may_start_over:
-                        unknown = not self.may_start_over
-                        raise Unavailable(error.code, error.detail, outcome_unknown=unknown) from None
-                    await asyncio.sleep(limits.BACKOFF_MIN)
-                except ConcordError:
-                    kept.abandon()
+                    async with self._caller.cluster.runtime.exit.block():
+                        return await self._contend(attempt, lock_header)
+                except Interrupted:
+                    self._caller.give_up()
+                if not self.may_start_over:
+                    raise Unavailable("closed", "the process is ending", outcome_unknown=True)
+                # An exception would be printed, and a later `atexit` handler may wait for this thread.
+                await asyncio.sleep(limits.EXIT_PAUSE)
+
+    async def _contend(self, attempt: Callable[[KeptLease], Awaitable[T]], lock_header: str) -> T:
+        has_reached_cluster = False
+        while True:
+            try:
+                kept = await self._caller.session.keeper.grant(self._ttl, self._timeout(self.deadline), lock_header)
+            except Unavailable:
+                # Wrong endpoints must not look like a lock that is never free.
+                if now() >= self.deadline or (self.deadline == math.inf and not has_reached_cluster):
                     raise
-                else:
-                    kept.has_block = True
-                    return result
+                continue
+            has_reached_cluster = True
+            self._caller.own(kept)
+            try:
+                async with while_alive([kept]):
+                    result = await attempt(kept)
+                # The process may have been paused since the grant.
+                kept.check()
+            except LeaseLost as error:
+                kept.abandon()
+                if now() >= self.deadline or not self.may_start_over:
+                    unknown = not self.may_start_over
+                    raise Unavailable(error.code, error.detail, outcome_unknown=unknown) from None
+                await asyncio.sleep(limits.BACKOFF_MIN)
+            except ConcordError:
+                kept.abandon()
+                raise
+            else:
+                kept.has_block = True
+                return result
 
     def _timeout(self, deadline: float) -> float:
         """A short wait still leaves time for an answer."""

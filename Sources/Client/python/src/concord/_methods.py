@@ -1,5 +1,6 @@
 """Turns a function that takes a `Caller` into a method of a client or lock, with its parameters and documentation."""
 
+import weakref
 from collections.abc import Callable, Coroutine
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from inspect import signature
@@ -73,7 +74,11 @@ def giving(handle: Callable[[Core, T], H], operation: Operation[P, T]) -> Operat
         return handle(core, await work)
 
     def begin(caller: Caller, /, *args: P.args, **kwargs: P.kwargs) -> Coroutine[Any, Any, H]:
-        return wrap(caller.core, operation(caller, *args, **kwargs))
+        work = operation(caller, *args, **kwargs)
+        wrapped = wrap(caller.core, work)
+        # If the wrapper is cancelled before its first step, Python would warn that the work was never awaited.
+        weakref.finalize(wrapped, work.close).atexit = False
+        return wrapped
 
     return _like(operation, begin)
 

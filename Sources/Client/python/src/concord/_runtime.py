@@ -9,8 +9,9 @@ import os
 import queue
 import selectors
 import sys
+import threading
 import time
-from collections.abc import Callable, Coroutine, Iterator
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
 from typing import Any, Generic, TypeVar
 
 from . import _limits as limits
@@ -61,6 +62,38 @@ class _Errand(Generic[T]):
             self._work.close()
 
 
+class Interrupted(Exception):
+    """An `Interrupter` has ended the block."""
+
+
+class Interrupter:
+    """Cancels the blocks that are under way when it fires, and no later ones. Only the runtime's thread uses it."""
+
+    def __init__(self) -> None:
+        self._blocks: dict[asyncio.Timeout, asyncio.Future[None]] = {}
+
+    @contextlib.asynccontextmanager
+    async def block(self) -> AsyncIterator[None]:
+        timeout = asyncio.timeout(None)
+        try:
+            self._blocks[timeout] = asyncio.Future()
+            async with timeout:
+                yield
+        except TimeoutError:
+            if timeout.expired():
+                raise Interrupted from None
+            raise
+        finally:
+            self._blocks.pop(timeout).set_result(None)
+
+    def fire(self) -> list[asyncio.Future[None]]:
+        """Returns the ends of the blocks."""
+        for timeout in self._blocks:
+            if not timeout.expired():
+                timeout.reschedule(0)
+        return list(self._blocks.values())
+
+
 class _Selector(selectors.PollSelector):
     """A forked child would share an epoll instance, and remove the parent's sockets from it when it cleans up."""
 
@@ -75,6 +108,7 @@ class Runtime:
         self.loop = asyncio.SelectorEventLoop(_Selector())
         self._tasks: set[asyncio.Future[Any]] = set()
         self._owed: set[asyncio.Future[Any]] = set()
+        self.exit = Interrupter()
         self._records: queue.SimpleQueue[logging.LogRecord | Mailbox[None]] = original("queue", "SimpleQueue")()
         self._thread = start_thread("concord", self.loop.run_forever)
         start_thread("concord-log", self._handle_records)
@@ -171,9 +205,14 @@ class Runtime:
                 with contextlib.suppress(Exception):
                     logger.handle(record)
 
+    async def _wind_up(self) -> None:
+        if interrupted := self.exit.fire():
+            await asyncio.wait(interrupted)
+        await self.settle()
+
     def finish(self) -> None:
         with contextlib.suppress(queue.Empty):
-            self.run(self.settle(), limits.EXIT_WAIT)
+            self.run(self._wind_up(), limits.EXIT_WAIT)
         self.flush_log(limits.EXIT_WAIT)
 
     def flush_log(self, timeout: float) -> None:
@@ -194,6 +233,7 @@ def runtime() -> Runtime:
     with _starting:
         if not _runtimes or _runtimes[-1].is_inherited:
             _runtimes.append(Runtime())
+            _hook_into_multiprocessing(_runtimes[-1])
         return _runtimes[-1]
 
 
@@ -208,6 +248,45 @@ def _after_fork() -> None:
 def _at_exit() -> None:
     if _runtimes and not _runtimes[-1].is_inherited:
         _runtimes[-1].finish()
+
+
+def _hook_into_multiprocessing(owner: Runtime) -> None:
+    """Its forked children skip `atexit`, and run its own finalizers instead."""
+    util: Any = sys.modules.get("multiprocessing.util")
+    # Another thread may be in the middle of the import.
+    if not hasattr(util, "is_exiting"):
+        return
+
+    def register(owner: Runtime) -> None:
+        if not owner.is_inherited:
+            util.Finalize(None, _at_exit_of_child, exitpriority=-sys.maxsize)
+
+    register(owner)
+    # A child drops the finalizers that it has got while it imported the main module.
+    util.register_after_fork(owner, register)
+    if util.is_exiting():
+        _at_exit_of_child()
+
+
+def _at_exit_of_child() -> None:
+    """The child may wait for its other threads only after this, and they may still take and release locks."""
+    if not sys.modules["multiprocessing"].parent_process():
+        return
+    name = "concord-exit"
+
+    def awaited() -> list[threading.Thread]:
+        others = (it for it in threading.enumerate() if it is not threading.main_thread() and it.name != name)
+        return [it for it in others if it.is_alive() and not it.daemon]
+
+    def finish_last() -> None:
+        while threads := awaited():
+            threads[0].join()
+        _at_exit()
+
+    if awaited():
+        threading.Thread(target=finish_last, name=name, daemon=False).start()
+    else:
+        _at_exit()
 
 
 os.register_at_fork(after_in_child=_after_fork)

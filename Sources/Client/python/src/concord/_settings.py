@@ -156,25 +156,45 @@ class Settings:
         self.tls = tls
         self.timeout = timeout
         self.is_closed = False
-        # The locks of the enclosing `concord lock` commands, and the cluster that has granted them.
-        self.inherited = _inherited_locks(self.endpoints, tls)
-        self.inherited_cluster = _variable("LOCK_CLUSTER")
-        if self.inherited and not re.fullmatch(r"[0-9a-fA-F]*", self.inherited_cluster or ""):
+        self.inheritance = Inheritance(self.endpoints, tls)
+
+
+class Inheritance:
+    """The locks of the enclosing `concord lock` commands, which bind a client of the cluster that has granted them.
+
+    A client that shares no endpoint with the command may reach that cluster under another name. So its writes carry
+    the tokens and name the cluster, until a reply shows whether it does.
+    """
+
+    def __init__(self, endpoints: tuple[Endpoint, ...], tls: TLS) -> None:
+        try:
+            pairs = zip((_variable("LOCK") or "").split(), (_variable("FENCING_TOKEN") or "").split(), strict=True)
+            locks = tuple(Fence(checked_path(unquote(path, errors="strict")), int(token)) for path, token in pairs)
+        except ValueError:
+            raise ValueError("CONCORD_LOCK and CONCORD_FENCING_TOKEN are malformed or do not match") from None
+        around = set()
+        for text in _words(_variable("ENDPOINTS") or ""):
+            with contextlib.suppress(ValueError):
+                around.add(parse_endpoint(text, tls.is_configured))
+        self.cluster = (_variable("LOCK_CLUSTER") or "").lower() or None
+        if locks and not re.fullmatch(r"[0-9a-f]*", self.cluster or ""):
             raise ValueError("CONCORD_LOCK_CLUSTER is not the id of a cluster")
+        self.is_certain = bool(locks) and not (around and around.isdisjoint(endpoints))
+        self._fences = locks if self.is_certain or self.cluster else ()
 
+    def fences(self, cluster: str | None) -> tuple[Fence, ...]:
+        """Returns those for a write that names this cluster, or none."""
+        return self._fences if self.is_certain or cluster in (None, self.cluster) else ()
 
-def _inherited_locks(endpoints: tuple[Endpoint, ...], tls: TLS) -> tuple[Fence, ...]:
-    """They do not bind a client that shares no endpoint with the command, since that is for another cluster."""
-    try:
-        pairs = zip((_variable("LOCK") or "").split(), (_variable("FENCING_TOKEN") or "").split(), strict=True)
-        locks = tuple(Fence(checked_path(unquote(path, errors="strict")), int(token)) for path, token in pairs)
-    except ValueError:
-        raise ValueError("CONCORD_LOCK and CONCORD_FENCING_TOKEN are malformed or do not match") from None
-    around = set()
-    for text in _words(_variable("ENDPOINTS") or ""):
-        with contextlib.suppress(ValueError):
-            around.add(parse_endpoint(text, tls.is_configured))
-    return () if around and around.isdisjoint(endpoints) else locks
+    def note_reply(self, cluster: str | None) -> None:
+        if self._fences and cluster == self.cluster:
+            self.is_certain = True
+
+    def renounce(self) -> bool:
+        """Follows a refusal by another cluster. Returns whether the client is now free of the locks, for good."""
+        if not self.is_certain:
+            self._fences = ()
+        return not self.is_certain
 
 
 def _words(endpoints: str) -> list[str]:

@@ -149,7 +149,9 @@ class _Subscription:
                 connection = await pool.take(address)
                 await self._cluster.ask(connection, pool, request, limits.PATIENCE_MAX)
             connection.silence_max = 3 * limits.PROGRESS
-            self._cluster.note_answer(turn, connection)
+            # A proxy's page may have the status 200 too, and does not end an outage.
+            if cluster_of(connection):
+                self._cluster.note_answer(turn, connection)
             self.is_open = True
             self._multiplexer.merge_soon()
             return await self._read_lines(connection, backoff)

@@ -48,7 +48,7 @@ type Client struct {
 	log       *logQueue
 	keeper    *keeper
 	writers   *writerPool
-	inherited inheritance
+	inherited *inheritance
 	// slots limits the calls in flight.
 	slots chan struct{}
 	// orphans counts the unanswered grants whose leases are being looked for.
@@ -71,7 +71,7 @@ type Client struct {
 // New checks the configuration and reads its files. It does not connect yet.
 //
 // Under the command `concord lock`, all writes of the client carry the tokens of the enclosing locks, as those of
-// `concord put` do. A client inherits none if it shares no endpoint with CONCORD_ENDPOINTS, or if CONCORD_LOCK and
+// `concord put` do. A client inherits none if its endpoints lead to another cluster, or if CONCORD_LOCK and
 // CONCORD_FENCING_TOKEN have been unset.
 func New(config Config) (*Client, error) {
 	config = config.withDefaults()
@@ -100,7 +100,9 @@ func New(config Config) (*Client, error) {
 		running:   map[*context.CancelFunc]struct{}{},
 		pending:   map[chan struct{}]struct{}{},
 	}
-	c.successor.note(strings.ToLower(inherited.cluster))
+	if inherited.isCertain() {
+		c.successor.note(inherited.cluster)
+	}
 	c.keeper = newKeeper(c)
 	return c, nil
 }

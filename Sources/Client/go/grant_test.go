@@ -75,6 +75,14 @@ func TestAGrantThatIsGivenUpLeavesNoLock(t *testing.T) {
 	}
 }
 
+func TestAProxysPageInPlaceOfAGrantLeavesNoLock(t *testing.T) {
+	s := newStage(t)
+	_, result := s.contend(LockOptions{})
+	grant := s.expect(grants).reply(403, "<html>")
+	expectEqual(t, errors.Is(receive(t, result, "the result"), ErrOutcomeUnknown), false)
+	s.expectOrphanRevoked(grant)
+}
+
 func TestALaterWriteDoesNotMakeTheClusterForgetAnUnansweredGrant(t *testing.T) {
 	s := newStage(t)
 	s.release(s.hold())

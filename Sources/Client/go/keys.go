@@ -220,7 +220,23 @@ func (c *Client) changeGuard(ctx context.Context, method, path string, body []by
 
 // fencedWrite sends a write with the fencing tokens of the context and the process, and returns its revision.
 func (c *Client) fencedWrite(ctx context.Context, r request, result any) (int64, *Error) {
-	tokens, err := scopeOf(ctx).fenceHeader(c)
+	lease := r.lease
+	if lease == nil {
+		lease = scopeOf(ctx).leaseIn(c)
+	}
+	if c.inherited.binds(lease) {
+		bound := r
+		bound.cluster = c.inherited.cluster
+		revision, err := c.writeWith(ctx, bound, c.inherited.fences, result)
+		if err == nil || err.Code != "other_cluster" || lease != nil || !c.inherited.renounce() {
+			return revision, err
+		}
+	}
+	return c.writeWith(ctx, r, nil, result)
+}
+
+func (c *Client) writeWith(ctx context.Context, r request, inherited []Fence, result any) (int64, *Error) {
+	tokens, err := scopeOf(ctx).fenceHeader(c, inherited)
 	if err != nil {
 		return 0, err
 	}
@@ -228,7 +244,6 @@ func (c *Client) fencedWrite(ctx context.Context, r request, result any) (int64,
 		r.header = r.header.with("Concord-Fencing-Token", tokens)
 	}
 	r.isWrite = true
-	r.cluster = c.inherited.cluster
 	from, err := c.call(ctx, r, result)
 	return from.revision, err
 }

@@ -130,8 +130,8 @@ func (l *Lease) release(fence *Fence) *Error {
 		token, _ := fence.header()
 		r.header = fields{"Concord-Fencing-Token": token}
 		r.isWrite = true
-		r.isRelease = true
 	}
+	r.isRelease = true
 	r.timeout = c.releaseWait
 	_, err := c.call(ctx, r, nil)
 	reason := ""

@@ -79,7 +79,7 @@ func (c *Client) hold(
 		if token > 0 {
 			candidacy.worked()
 			err = c.interruption(ctx)
-		} else {
+		} else if err = c.inherited.refuseWait(path); err == nil {
 			token, err = lease.claim(ctx, route, options, deadline, candidacy)
 		}
 		if err == nil {
@@ -101,11 +101,12 @@ func (c *Client) hold(
 // prepareClaim returns the route and the end of the wait.
 func (c *Client) prepareClaim(ctx context.Context, base, path string, wait time.Duration) (string, instant, *Error) {
 	route, err := routeBelow(base, path)
+	if err == nil {
+		err = c.inherited.refuseWait(path)
+	}
 	switch {
 	case err != nil:
 		return "", 0, err
-	case c.inherited.holds(path):
-		return "", 0, invalid("an enclosing command already holds the lock %s, so this process would wait for itself", path)
 	case scopeOf(ctx).holds(c, path):
 		return "", 0, invalid("this context already holds the lock %s, and would wait for itself", path)
 	case wait == 0 || wait > never/2:

@@ -32,10 +32,11 @@ func TestARefusalOfTheFirstCallFailsAtOnce(t *testing.T) {
 	forEachRefusal(t, func(t *testing.T, s *stage, refuse func(*arrival)) {
 		for _, call := range []func() error{
 			func() error { return s.client.Follow(s.ctx, "/a", func(*Node) error { return nil }) },
-			func() error { return s.client.Lead(s.ctx, "/a", LockOptions{}, s.work(nil)) },
 			func() error {
 				return s.client.Register(s.ctx, "web", Instance{Address: "a", Port: 1}, RegisterOptions{SkipPortCheck: true})
 			},
+			// This is last, because a clean-up may follow it.
+			func() error { return s.client.Lead(s.ctx, "/a", LockOptions{}, s.work(nil)) },
 		} {
 			result := start(call)
 			refuse(s.expect(""))
@@ -113,11 +114,28 @@ func TestALeaderStopsAndThenOutlastsARefusal(t *testing.T) {
 		refuse(s.expect("DELETE"))
 		s.expect("DELETE").reply(200, "{}")
 		refuse(s.expect(grants))
-		s.expect(grants).grant(newerLease)
+		// A clean-up may come first.
+		again := s.expect(grants)
+		for again.lock() == "" {
+			again = s.expect(grants)
+		}
+		again.grant(newerLease)
 		refuse(s.expect(claims))
 		s.expect(claims).reply(200, `{"lease":"`+newerLease+`","token":11}`)
 		expectEqual(t, receive(t, terms, "the next term").Token, 11)
 	})
+}
+
+func TestAReleaseThatIsTurnedAwayIsRepeatedWithItsTokenAndRevealsALoss(t *testing.T) {
+	s := newStage(t)
+	h := s.hold()
+	h.finish <- nil
+	first := s.expect("DELETE").refuse(401, "unauthenticated")
+	for _, again := range []*arrival{s.expect("DELETE").reply(403, "<html>"), s.expect("DELETE").refuse(409, "stale_token")} {
+		expectEqual(t, again.fences()+again.id(), `7; lock="/a"`+first.id())
+	}
+	s.expect("DELETE").reply(200, "{}")
+	expectError(t, receive(t, h.result, "the result"), ErrLeaseLost)
 }
 
 func TestAStandbyOutlastsARefusal(t *testing.T) {

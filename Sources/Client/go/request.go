@@ -33,7 +33,7 @@ type request struct {
 	// isWrite is set if the request must take effect only once. The others are safe to repeat.
 	isWrite   bool
 	isRenewal bool
-	// isRelease lets a write go without an id if the cluster has no room for one.
+	// isRelease lets a request outlast being turned away, and a write go without an id if the cluster has no room for one.
 	isRelease bool
 	// onDoubt, if set, takes over the writer of a write whose outcome stays unknown.
 	onDoubt func(*writer)
@@ -140,7 +140,9 @@ func (c *Client) send(ctx context.Context, m *member, r request, token string) (
 		return nil, broken(ctx, m, err, wasConnected.Load())
 	}
 	m.silence.Store(0)
-	c.successor.note(response.Header.Get("Concord-Cluster"))
+	cluster := response.Header.Get("Concord-Cluster")
+	c.successor.note(cluster)
+	c.inherited.noteReply(cluster)
 	if response.StatusCode/100 != 2 {
 		body, err := readBody(ctx, m, response, &bytes.Buffer{})
 		if err != nil {
@@ -149,7 +151,7 @@ func (c *Client) send(ctx context.Context, m *member, r request, token string) (
 		return nil, refusal(response.StatusCode, body)
 	}
 	// Any web server could answer with 200, but only a member names its cluster.
-	if response.Header.Get("Concord-Cluster") == "" {
+	if cluster == "" {
 		response.Body.Close()
 		return nil, invalidReply(m, "it lacks the header Concord-Cluster")
 	}

@@ -120,7 +120,9 @@ func (c *Client) retry(ctx context.Context, r request, deadline instant, result 
 			continue
 		}
 		mayBeApplied = mayBeApplied || r.isWrite && err.OutcomeUnknown
-		if !err.isTransient && !(r.lease != nil && err.isTurnedAway()) {
+		// A proxy may put its page in place of an answer, and a needless clean-up does no harm.
+		mayBeApplied = mayBeApplied || r.onDoubt != nil && err.isBare
+		if !err.isTransient && !((r.lease != nil || r.isRelease) && err.isTurnedAway()) {
 			if err.isBare {
 				c.members.avoid(pace.member)
 			}

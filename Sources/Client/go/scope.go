@@ -115,18 +115,18 @@ func (s *scope) fences(c *Client) ([]Fence, *Error) {
 			fences = append(fences, *s.fence)
 		}
 	}
-	return append(fences, c.inherited.fences...), nil
+	return fences, nil
 }
 
 // fenceHeader lists the innermost token of each lock.
-func (s *scope) fenceHeader(c *Client) (string, *Error) {
+func (s *scope) fenceHeader(c *Client, inherited []Fence) (string, *Error) {
 	fences, err := s.fences(c)
 	if err != nil {
 		return "", err
 	}
 	var tokens []string
 	isListed := map[string]bool{}
-	for _, fence := range fences {
+	for _, fence := range append(fences, inherited...) {
 		if isListed[fence.Lock] {
 			continue
 		}

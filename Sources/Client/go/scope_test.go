@@ -2,6 +2,7 @@ package concord
 
 import (
 	"context"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -89,13 +90,64 @@ func TestAnInheritedTokenIsNotSentToTheClusterOfALaterLock(t *testing.T) {
 	expectError(t, receive(t, s.put(s.hold().ctx), "the write"), ErrLeaseLost)
 }
 
-func TestAClientOfOtherEndpointsInheritsNothing(t *testing.T) {
+// newStageElsewhere has a client that shares no endpoint with the command, whose lock is from that cluster.
+func newStageElsewhere(t *testing.T, cluster string) *stage {
 	inherit(t, "/outer", "4")
+	t.Setenv("CONCORD_LOCK_CLUSTER", cluster)
 	t.Setenv("CONCORD_ENDPOINTS", "http://127.0.0.1:1")
-	s := newSerialStage(t)
+	return newSerialStage(t)
+}
+
+func (a *arrival) binding() string { return a.fences() + " " + a.Header.Get("Concord-Cluster") }
+
+func TestAClientThatReachesTheCommandsClusterUnderAnotherNameInherits(t *testing.T) {
+	s := newStageElsewhere(t, clusterID)
+	result := s.put(s.ctx)
+	expectEqual(t, s.expect("PUT").refuse(409, "stale_token").binding(), `4; lock="/outer" `+clusterID)
+	expectError(t, receive(t, result, "the write"), ErrFenced)
+	result = s.put(s.ctx)
+	s.expect("PUT").answer <- func(w http.ResponseWriter) {
+		w.Header().Set("Concord-Cluster", strings.Repeat("f", 32))
+		http.Error(w, `{"code":"other_cluster"}`, http.StatusConflict)
+	}
+	expectError(t, receive(t, result, "the write"), ErrLeaseLost)
+}
+
+func TestAClientOfAnotherClusterWritesAgainWithoutTheCommandsTokens(t *testing.T) {
+	other := strings.Repeat("f", 32)
+	s := newStageElsewhere(t, other)
+	results := []<-chan error{s.put(s.ctx), s.put(s.ctx)}
+	for _, write := range []*arrival{s.expect("PUT"), s.expect("PUT")} {
+		expectEqual(t, write.refuse(409, "other_cluster").binding(), `4; lock="/outer" `+other)
+		expectEqual(t, s.expect("PUT").reply(200, "{}").binding(), " ")
+	}
+	for _, result := range results {
+		expectError(t, receive(t, result, "the write"), nil)
+	}
 	s.put(s.ctx)
-	write := s.expect("PUT")
-	expectEqual(t, write.fences()+write.Header.Get("Concord-Cluster"), "")
+	expectEqual(t, s.expect("PUT").binding(), " ")
+}
+
+func TestAClientOfOtherEndpointsInheritsUnderALeaseOnlyInTheCommandsCluster(t *testing.T) {
+	for cluster, inherited := range map[string]string{clusterID: `, 4; lock="/outer"`, strings.Repeat("f", 32): "", "": ""} {
+		s := newStageElsewhere(t, cluster)
+		s.put(s.hold().ctx)
+		expectEqual(t, s.expect("PUT").binding(), `7; lock="/a"`+inherited+" "+clusterID)
+	}
+}
+
+func TestAClientOfOtherEndpointsInheritsNothingFromAnUnknownCluster(t *testing.T) {
+	s := newStageElsewhere(t, "")
+	s.put(s.ctx)
+	expectEqual(t, s.expect("PUT").binding(), " ")
+}
+
+func TestAClientOfOtherEndpointsDoesNotWaitForItsOwnCommand(t *testing.T) {
+	s := newStageElsewhere(t, clusterID)
+	result := start(func() error { return s.client.WithLock(s.ctx, "/outer", LockOptions{}, s.work(nil)) })
+	s.expect(grants).grant(leaseID)
+	expectEqual(t, s.expect("").reply(200, "{}").Method, "DELETE")
+	expectError(t, receive(t, result, "the result"), ErrInvalid)
 }
 
 func TestMalformedInheritedLocksAreRefused(t *testing.T) {

@@ -127,6 +127,9 @@ func (s *starter) start(ctx context.Context, lease *Lease) (*Run, *Error) {
 		if s.client.now() >= s.deadline {
 			return nil, nil
 		}
+		if err := s.client.inherited.refuseWait(s.path); err != nil {
+			return nil, err
+		}
 		s.outageDeadline = s.deadline
 		route, _ := routeBelow("/v1/locks", s.path)
 		if _, err = lease.claim(s.waiting, route, LockOptions{}, s.deadline, s.recovery); err == nil {

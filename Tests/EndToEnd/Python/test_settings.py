@@ -154,6 +154,12 @@ class Settings(Scripted):
         with mock.patch.dict(os.environ, variables, CONCORD_LOCK_CLUSTER=cluster):
             return concord.Client(self.endpoints[1])
 
+    def test_a_program_does_not_wait_for_the_lock_of_its_own_command(self):
+        with mock.patch.dict(os.environ, CONCORD_LOCK="/c", CONCORD_FENCING_TOKEN="3"):
+            client = concord.Client(self.endpoints)
+        with self.assertRaisesRegex(RuntimeError, "enclosing command"), client.lock("/c", ttl=TTL):
+            pass
+
     def bindings(self):
         """A busy machine may bring about a second attempt at a write."""
         writes = {it.headers["Concord-Client"]: it.headers for it in self.requests("PUT")}

@@ -61,6 +61,9 @@ class Contender:
         self._url = url("locks", path)
         if any(it.lock and it.lock.lock == path and not it.failure() for it in caller.leases):
             raise RuntimeError(f"an enclosing block holds {path}, so this one would wait for ever")
+        inheritance = caller.core.settings.inheritance
+        if wait is None and inheritance.is_certain and any(it.lock == path for it in inheritance.fences(None)):
+            raise RuntimeError(f"an enclosing command holds {path}, so this block would wait for ever")
         self._caller = caller
         self._path = path
         self._ttl = seconds(ttl, "ttl", least=0.001)

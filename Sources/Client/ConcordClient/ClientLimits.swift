@@ -64,8 +64,10 @@ enum ClientLimits {
     static let leaseRenewalsMax = 3
     /// How long an exiting scope waits for its release to be acknowledged. Retries then continue in the background.
     static let releaseMilliseconds: Int64 = 3000
-    /// How long it repeats a release that is refused. The lock would otherwise stay blocked after the process exits.
-    static let refusedReleaseMax = Duration.seconds(10)
+    /// How long a refused request for a lock or its release is repeated. The lock may otherwise stay blocked for its TTL.
+    static let refusedClaimMax = Duration.seconds(10)
+    /// How long a lock waits for a semaphore of the same path, or the reverse, before it asks again. That takes two writes.
+    static let secondClaimPause = Duration.seconds(1)
     /// The pause between two calls of a scope that waits for an absent cluster.
     static let outagePauseMilliseconds: Int64 = 100
     /// A lock request that fails after this long has been waiting, so its failure is that of a proxy or a connection.

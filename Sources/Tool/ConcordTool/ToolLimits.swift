@@ -1,7 +1,5 @@
 /// Limits of the `concord` tool.
 enum ToolLimits {
-    /// How long a lock waits for a semaphore of the same path, or the reverse, before it asks again. That takes two writes.
-    static let secondClaimPause = Duration.seconds(1)
     /// Well above the largest value size that a cluster can be configured to accept.
     static let fileBytesMax = 16 << 20
     /// The maximum file name length on Linux (`NAME_MAX`).

@@ -2,6 +2,7 @@
 import shutil
 import signal
 from pathlib import Path
+from types import SimpleNamespace
 
 from cluster import Member, three_members
 from launcher import start_all, until, urls
@@ -52,6 +53,29 @@ class SharedPath(Case):
         self.hold(first, Job('earlier'), environment=variables.pop(first))
         [(second, environment)] = variables.items()
         self.assertEqual(self.contend(second, ['true'], '--wait', '0s', environment=environment).wait(), 124)
+
+    def test_a_named_job_gives_way_to_a_semaphore_before_its_run(self):
+        line = ['--once-per', '31d', '--name', 'report']
+        other = Job('other')
+        holder = self.hold('semaphore', other)
+        self.assertEqual(self.contend('lock', ['true'], *line, '--wait', '2s').wait(), 124)
+        other.finish()
+        self.assertEqual(holder.wait(), 0)
+        self.assertEqual(self.contend('lock', ['true'], *line).wait(), 0)
+
+    def test_a_named_job_that_has_lost_its_own_lock_lets_the_shared_one_go(self):
+        line = ['--once-per', '31d', '--name', 'report']
+        other = Job('other')
+        self.hold('lock', other)
+        first = self.queue('lock', SimpleNamespace(name='first', command=['true']), *line)
+        self.concord('locks', 'release', f'{PATH}/report')
+        second = self.queue('lock', SimpleNamespace(name='second', command=['true']), *line)
+        other.finish()
+        self.assertEqual(sorted([first.wait(), second.wait()]), [0, 124])
+
+    def test_a_lock_by_another_url_passes_the_outer_lock_on(self):
+        inner = ['concord', 'lock', '/inner', '--endpoints', 'http://localhost:7400', '--', 'printenv', 'CONCORD_LOCK']
+        self.assertEqual(self.concord('lock', PATH, '--', *inner).out.strip(), f'/inner {PATH}')
 
     @each(('--cron @yearly --late 366d', '--once-per 31d'))
     def test_a_named_job_that_waits_for_the_shared_lock_keeps_its_run(self, schedule):

@@ -101,6 +101,19 @@ class Tokens(Case):
         self.assertEqual(holder.wait(), 125 if fate == 'taken' else 0)
         self.assertEqual(self.claims(kind), [])
 
+    @each(('', '--once-per 31d', '--once-per 31d --name report'))
+    def test_a_waiter_outlasts_a_token_that_comes_late(self, flags):
+        Path('token').write_text(self.token)
+        lease, job = self.member.take('/x'), Job('work')
+        waiter = self.queue('lock', job, '--token-file', 'token', *flags.split())
+        self.admin('token', 'rotate', 'worker', '--overlap', '0s', '--out', 'next')
+        self.member.call('DELETE', f'/v1/leases/{lease}')
+        throughout(1, waiter.is_running, 'concord waits')
+        Path('next').replace('token')
+        job.started()
+        job.finish()
+        self.assertEqual(waiter.wait(), 0)
+
     def test_a_token_without_rights_cannot_evict(self):
         lease = self.member.take('/x')
         self.admin('role', 'set', 'other', '--allow', 'leases:write,locks:read:/')

@@ -11,7 +11,7 @@ package struct InheritedLocks: Sendable {
     package private(set) var tokens: [FencingTokenText] = []
     package private(set) var cluster: String?
     /// The locks, if the client has none of the `CONCORD_ENDPOINTS` and so may use another cluster.
-    private var doubtful: (tokens: [FencingTokenText], cluster: String)?
+    package private(set) var doubtful: (tokens: [FencingTokenText], cluster: String)?
 
     package init(_ variables: [String: String], for endpoints: [ConcordEndpoint], usesTLS: Bool) throws(ConcordError) {
         let paths = (variables[Self.lockName] ?? "").split(separator: " ")

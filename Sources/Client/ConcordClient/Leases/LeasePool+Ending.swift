@@ -23,7 +23,7 @@ extension LeasePool {
     private func release(_ lease: KeptLease, _ holding: Holding?, reuses: Bool) async -> String? {
         let limited = executor.limited(to: .milliseconds(ClientLimits.releaseMilliseconds))
         let reuses = reuses && lease.isReusable
-        let patience = min(lease.cutoff, executor.environment.now() + ClientLimits.refusedReleaseMax)
+        let patience = min(lease.cutoff, executor.environment.now() + ClientLimits.refusedClaimMax)
         do throws(ConcordError) {
             if let holding, reuses {
                 var target = try RequestTarget("/v1/locks", path: holding.path)

@@ -31,10 +31,13 @@ struct PendingClaim: Sendable {
     func run() async throws(ConcordError) -> FencingToken? {
         var pace = RetryPace(executor.ring)
         let firstAsked = now
+        var refusedSince: Duration?
         while true {
             if Task.isCancelled { throw ConcordError(.cancelled, detail: "the task was cancelled") }
             guard !lease.isLost else { throw lost }
-            switch await ask(pace.member) {
+            let answer = await ask(pace.member)
+            if case .failed = answer {} else { refusedSince = nil }
+            switch answer {
             case .granted(let token):
                 // The process may have been paused since the grant.
                 guard !lease.isLost else { throw lost }
@@ -44,7 +47,16 @@ struct PendingClaim: Sendable {
                 if isOver { throw error }
                 // The member ended the wait early. Back off to avoid a busy loop.
                 await executor.environment.sleep(.milliseconds(ClientLimits.backoffMilliseconds))
-            case .failed(let error): throw error
+            case .failed(let error):
+                // The lease keeps its place and may hold the lock by now, so a token that comes late is worth a wait.
+                let since = refusedSince ?? now
+                guard error.isTurnedAway, !triesOnce, !isOver, now - since < ClientLimits.refusedClaimMax else {
+                    throw error
+                }
+                refusedSince = since
+                lease.preventReuse()
+                await executor.environment.sleep(ClientLimits.refusalPause)
+                if isOver { throw error }
             case .again(nil):
                 // Switch members so that the next request uses a different connection.
                 pace.turn(executor.ring)

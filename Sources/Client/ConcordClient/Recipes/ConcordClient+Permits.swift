@@ -50,12 +50,19 @@ extension ConcordClient {
         }
     }
 
+    package static var secondClaimPause: Duration { ClientLimits.secondClaimPause }
+
     /// Whether a semaphore at the path of the lease's lock, or a lock at that of its permit, was claimed before it.
-    package func isSecond(_ lease: ConcordLease) async throws -> Bool {
-        try await retrying(until: nil) {
-            let request = TransportRequest(method: "GET", target: "/v1/leases/\(lease.id)")
-            let reply = try await executor.run(RequestExecutor.Call(request: request, isWrite: false))
-            return try reply.decode(LeaseStatusDocument.self).second == true
+    package func isSecond(_ lease: ConcordLease) async throws(ConcordError) -> Bool {
+        let request = TransportRequest(method: "GET", target: "/v1/leases/\(lease.id)")
+        while true {
+            do {
+                let call = RequestExecutor.Call(request: request, isWrite: false, lease: lease.kept)
+                return try await executor.run(call).decode(LeaseStatusDocument.self).second == true
+            } catch {
+                guard error.isOutage, !lease.kept.isLost else { throw error }
+                try await backOff()
+            }
         }
     }
 }

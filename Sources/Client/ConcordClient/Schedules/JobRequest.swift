@@ -12,6 +12,8 @@ package struct JobRequest: Sendable {
     package var named: String?
     /// A lock that other jobs use too. It is taken before a run starts, and the run passes it to `withSharedLock`.
     package var sharedLock: String?
+    /// Whether the shared lock gives way to an older semaphore at its path.
+    package var yieldsToSemaphore = false
     /// Is told the final answer to each question, with the warnings of the answers before it.
     package var onAnswer: @Sendable (RunStartDocument) -> Void = { _ in }
     /// Is told that a request has found the cluster unavailable, and that the wait for it goes on.

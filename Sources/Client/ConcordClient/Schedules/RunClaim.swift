@@ -16,6 +16,7 @@ struct RunClaim: Sendable {
     private let stop: ConcordStop?
     private let looksFirst: Bool
     private let sharedPath: String?
+    private let yields: Bool
     private var sharedLock: ConcordLock?
     private var patience: WaitPatience
     /// The end of the caller's wait or, if that is sooner, of the time in which the run can start.
@@ -38,6 +39,7 @@ struct RunClaim: Sendable {
         stop = job.stop
         looksFirst = job.looksFirst
         sharedPath = job.sharedLock
+        yields = job.yieldsToSemaphore
         request = RunStartRequest(timetable, retries: job.retries)
         request.named = job.named
         request.afterMilliseconds = after
@@ -106,8 +108,7 @@ struct RunClaim: Sendable {
     }
 
     private mutating func run(under lease: KeptLease) async throws(ConcordError) -> ConcordRun? {
-        if let sharedPath, try await !awaitSharedLock(sharedPath, under: lease) { return nil }
-        var start = try await ask(under: lease)
+        guard var start = try await askFirst(under: lease) else { return nil }
         if start.outcome == .blocked {
             // From then on, the callers of the next period take over.
             var left = Double(start.periodEndMilliseconds) - Double(start.timeMilliseconds)
@@ -130,6 +131,25 @@ struct RunClaim: Sendable {
         let lock = ConcordLock(
             path: path, token: FencingToken(rawValue: token), lease: ConcordLease(lease, client: client))
         return ConcordRun(lock, start, sharedLock: sharedLock.take())
+    }
+
+    /// - Returns: `nil` if a shared lock was not free in time.
+    private mutating func askFirst(under lease: KeptLease) async throws(ConcordError) -> RunStartDocument? {
+        guard let sharedPath else { return try await ask(under: lease) }
+        while try await awaitSharedLock(sharedPath, under: lease) {
+            guard let shared = sharedLock else { return try await ask(under: lease) }
+            let isSecond = yields ? try await client.isSecond(shared.lease) : false
+            if !isSecond {
+                let start = try await ask(under: lease)
+                guard start.outcome == .blocked else { return start }
+            }
+            // A semaphore has come first, or the job's own lock was taken away. That holder may need the shared lock.
+            sharedLock = nil
+            await giveUp(shared.lease.kept)
+            guard hasTimeLeft else { return nil }
+            await client.executor.environment.sleep(ClientLimits.secondClaimPause)
+        }
+        return nil
     }
 
     private mutating func limitWait(to left: Duration) {

@@ -55,6 +55,8 @@ package struct RunSequence {
                 if let answer { pause = self.pause(after: answer) }
             } catch {
                 let mayPass = error.isTransient || error.isLackOfRoom || error.code == .conflict
+                // A call that has got as far as a lease has shown that its token and its endpoints are right.
+                hasBeenAnswered = hasBeenAnswered || error.isTurnedAway && client.hasHadLease
                 guard mayPass || hasBeenAnswered && ![.cancelled, .closed].contains(error.code) else { throw error }
                 try LeaseScope.requireValid()
                 onError(error)

@@ -107,12 +107,12 @@ extension Tool {
                     })
             } catch is SecondClaim {
                 let detail = "\(path.text) is in use as a \(parsed.command == ["semaphore"] ? "lock" : "semaphore")"
-                let left = deadline.map { $0 - clock.now } ?? ToolLimits.secondClaimPause
+                let left = deadline.map { $0 - clock.now } ?? ConcordClient.secondClaimPause
                 guard left > .zero else { return .failure(ConcordError(.lockTimeout, detail: detail)) }
                 if !notice.isCancelled { note("waiting for its turn, because \(detail)") }
                 notice.cancel()
-                guard (try? await Task.sleep(for: min(left, ToolLimits.secondClaimPause))) != nil else {
-                    return .failure(SecondClaim.cancelled)
+                guard (try? await Task.sleep(for: min(left, ConcordClient.secondClaimPause))) != nil else {
+                    return .failure(ConcordError(.cancelled, detail: "the wait was interrupted"))
                 }
             } catch let error as ConcordError {
                 if process.hasStarted {
@@ -144,12 +144,10 @@ extension Tool {
     /// Keeps a lock and a semaphore on one path from running side by side, unless one encloses the other.
     /// - Throws: `SecondClaim`, so that the claim is given up. The earlier holder's command may need it to finish.
     private func yieldIfSecond(_ claim: CommandClaim, _ path: NodePath, _ lease: ConcordLease) async throws {
+        // A run has been recorded, so it can neither wait nor give up. One with a name has given way before that.
+        if case .run = claim { return }
         guard !locks.tokens.contains(where: { $0.lock == path }), !locks.permits.contains(path) else { return }
-        while try await client.isSecond(lease) {
-            // A run has been recorded, so giving up would lose it.
-            guard case .run = claim else { throw SecondClaim() }
-            guard (try? await Task.sleep(for: ToolLimits.secondClaimPause)) != nil else { throw SecondClaim.cancelled }
-        }
+        if try await client.isSecond(lease) { throw SecondClaim() }
     }
 
     /// - Parameter body: gets the lease, and the locks that the child holds.
@@ -226,6 +224,7 @@ extension Tool {
         // The child is told of the members that are known by now.
         await otherMembers?.refreshBriefly()
         var locks = locks
+        locks.adoptInherited(ifOf: lease.cluster)
         // The tokens of an enclosing command stay those of its own cluster.
         locks.cluster = locks.cluster ?? lease.cluster
         let endpoints = (client.endpoints + client.otherMembers).map(\.description).joined(separator: ",")
@@ -290,6 +289,4 @@ extension Tool {
 }
 
 /// A lock was granted beside an older permit of the same path, or a permit beside an older lock.
-private struct SecondClaim: Error {
-    static let cancelled = ConcordError(.cancelled, detail: "the wait was interrupted")
-}
+private struct SecondClaim: Error {}

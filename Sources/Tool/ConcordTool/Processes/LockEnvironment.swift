@@ -31,6 +31,11 @@ struct LockEnvironment {
         tokens.insert(lock, at: 0)
     }
 
+    /// Keeps the locks of an enclosing command that has reached this cluster by other URLs.
+    mutating func adoptInherited(ifOf cluster: String?) {
+        if let doubtful = inherited.doubtful, doubtful.cluster == cluster { tokens += doubtful.tokens }
+    }
+
     /// Returns the tokens to send with writes: those in `shown`, plus the inherited tokens of any other locks.
     func tokens(adding shown: [FencingTokenText]) -> [FencingTokenText] {
         shown + tokens.filter { own in !shown.contains { $0.lock == own.lock } }

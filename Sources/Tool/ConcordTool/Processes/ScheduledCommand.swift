@@ -96,7 +96,9 @@ extension Tool {
             return .lock
         }
         if parsed[ToolDeclaration.jobName] != nil {
-            job.sharedLock = try Tool.lockPath(parsed[ToolDeclaration.lockPath], kind: "lock").text
+            let shared = try Tool.lockPath(parsed[ToolDeclaration.lockPath], kind: "lock")
+            job.sharedLock = shared.text
+            job.yieldsToSemaphore = !locks.permits.contains(shared)
         }
         job.retries = parsed[ToolDeclaration.retry]
         job.ttl = commandTTL

@@ -32,6 +32,22 @@ class Lasting(Real):
         rows = [line.split() for line in Path("/proc/net/tcp").read_text().splitlines()[1:]]
         return sum(row[2].endswith(f":{self.admin.port:04X}") and row[3] == "01" for row in rows)
 
+    def test_a_waiter_outlasts_a_token_that_comes_late(self):
+        def take():
+            with client.lock(self.path, ttl=600) as lock:
+                return lock.token
+
+        file = self.limited_token("locks:write:/,leases:write")
+        client = self.enterContext(concord.Client(token_file=file))
+        threads = self.enterContext(ThreadPoolExecutor())
+        with self.client.lock(self.path) as earlier:
+            waiter = threads.submit(take)
+            until(self.waiting, "the second waits")
+            launcher.concord("token", "rotate", self.name, "--overlap", "0s", "--out", f"{file}.new")
+        self.assertRaises(TimeoutError, waiter.result, 1)
+        Path(f"{file}.new").replace(file)
+        self.assertGreater(waiter.result(PATIENCE), earlier.token)
+
     def test_a_view_a_registration_an_election_and_a_job_outlast_a_token_that_comes_late(self):
         def work(lock):
             while not stop.wait(0.05):

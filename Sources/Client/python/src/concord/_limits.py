@@ -54,6 +54,9 @@ EXIT_PAUSE = 2 * EXIT_WAIT + 1
 LOCK_HEADER_BYTES_MAX = 4096
 # With this many unanswered grants to clean up after, further ones take no lock, so an outage cannot pile them up.
 ORPHANS_MAX = 16
+# A waiter whose token is refused asks again this often, which gives a new token ten seconds to come.
+REFUSED_CLAIMS_MAX = 10
+REFUSED_CLAIM_PAUSE = 1.0
 # A waiting lock request asks for the first time and is repeated after the second, in case its connection has died.
 LOCK_WAIT = 60.0
 LOCK_REPEAT = 20.0

@@ -9,7 +9,7 @@ from urllib.parse import quote
 from . import _limits as limits
 from ._caller import Caller
 from ._cluster import Reply, Request
-from ._errors import ConcordError, LeaseLost, LockTimeout, Unavailable
+from ._errors import ConcordError, LeaseLost, LockTimeout, Unavailable, is_turned_away
 from ._handles import Lease
 from ._leases import KeptLease, while_alive
 from ._runtime import Interrupted, now
@@ -145,6 +145,7 @@ class Contender:
             self.was_admitted = True
             if (wait := min(deadline - now(), limits.LOCK_WAIT)) <= 0:
                 return None
+        refusals = 0
         while True:
             try:
                 if (token := await self._ask(kept, value, wait, deadline)) is not None:
@@ -156,6 +157,13 @@ class Contender:
             except Unavailable:
                 if not wait and now() >= deadline:
                     raise
+            except ConcordError as error:
+                # The lease keeps its place and may hold the lock by now, so a token that comes late is worth a wait.
+                refusals += 1
+                is_patient = self.was_admitted and refusals <= limits.REFUSED_CLAIMS_MAX and now() < deadline
+                if not (is_patient and is_turned_away(error)):
+                    raise
+                await asyncio.sleep(min(limits.REFUSED_CLAIM_PAUSE, deadline - now()))
             wait = min(max(deadline - now(), 0), limits.LOCK_WAIT)
 
     async def _ask(self, kept: KeptLease, value: Value, wait: float, deadline: float) -> int | None:

@@ -84,6 +84,13 @@ import Testing
         #expect(fences == areFenced.map { $0 ? [#"9; lock="/in%20ner", 4; lock="/outer""#, "c1"] : [] })
     }
 
+    @Test func `a proxy's page with the status 200 is no answer to a write`() async throws {
+        let page = TransportReply(status: 200, headers: [(name: "content-type", value: "text/html")], body: [])
+        let client = try ConcordClient(endpoints: ["http://own:1"], transport: ScriptedTransport([.success(page)]))
+        let error = await #expect(throws: ConcordError.self) { try await client.forgetRuns(of: "/job") }
+        #expect(error?.code == .invalidReply && error?.outcomeUnknown == true)
+    }
+
     @Test func `a fencing token is not sent to another cluster`() async throws {
         let client = try clock.client(of: cluster)
         let elsewhere = ScriptedTransport([.success(.node())])

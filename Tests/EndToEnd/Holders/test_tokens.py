@@ -114,6 +114,22 @@ class Tokens(Case):
         job.finish()
         self.assertEqual(waiter.wait(), 0)
 
+    @each(('semaphore', 'lock', 'lock --once-per 31d --name report'))
+    def test_a_caller_that_gives_way_outlasts_a_token_that_comes_late(self, line):
+        Path('token').write_text(self.token)
+        kind, *flags = line.split()
+        earlier = Job('earlier')
+        self.hold('semaphore' if kind == 'lock' else 'lock', earlier,
+                  environment={'CONCORD_TOKEN': self.member.token})
+        revision = self.member.get('/v1/status')['revision']
+        waiter = self.contend(kind, ['true'], '--token-file', 'token', *flags, ttl=LONG_TTL)
+        until(lambda: self.member.get('/v1/status')['revision'] >= revision + 3, 'the later one has asked')
+        self.admin('token', 'rotate', 'worker', '--overlap', '0s', '--out', 'next')
+        throughout(2.5, waiter.is_running, 'concord waits')
+        Path('next').replace('token')
+        earlier.finish()
+        self.assertEqual(waiter.wait(), 0)
+
     def test_a_token_without_rights_cannot_evict(self):
         lease = self.member.take('/x')
         self.admin('role', 'set', 'other', '--allow', 'leases:write,locks:read:/')

@@ -105,7 +105,7 @@ extension ConcordError {
 
     /// Whether the token or a proxy has kept a request from being looked at. For a client that has just been granted a
     /// lease, that cannot be a mistake in its settings.
-    var isTurnedAway: Bool {
+    package var isTurnedAway: Bool {
         code == .unauthenticated || code == .invalidReply && status != nil
             || code.rawValue.hasPrefix("http_") && ![400, 413, 414, 431].contains(status)
     }

@@ -51,6 +51,7 @@ extension ConcordClient {
     }
 
     package static var secondClaimPause: Duration { ClientLimits.secondClaimPause }
+    package static var refusedClaimMax: Duration { ClientLimits.refusedClaimMax }
 
     /// Whether a semaphore at the path of the lease's lock, or a lock at that of its permit, was claimed before it.
     package func isSecond(_ lease: ConcordLease) async throws(ConcordError) -> Bool {

@@ -84,6 +84,10 @@ extension TransportReply {
             epoch: header("Concord-Epoch").flatMap(UInt64.init) ?? 0)
     }
 
+    var isForeignPage: Bool {
+        header("Concord-Revision") == nil && header("Content-Type")?.lowercased().hasPrefix("text/") == true
+    }
+
     /// Decodes the body as an API document.
     func decode<Document: Decodable>(_ type: Document.Type) throws(ConcordError) -> Document {
         do {

@@ -248,6 +248,11 @@ struct RequestExecutor: Sendable {
 
     private func handle(_ reply: TransportReply, _ call: Call, _ progress: inout Progress) async -> Step {
         if (200...299).contains(reply.status) || reply.status == 304 {
+            // Not every write decodes its reply, so a maintenance page would pass for a success.
+            guard !call.isWrite || !reply.isForeignPage else {
+                let detail = "HTTP status \(reply.status): the reply is a page that is not from a member"
+                return .fail(ConcordError(.invalidReply, status: reply.status, detail: detail, outcomeUnknown: true))
+            }
             progress.hasFinalReply = true
             return .answer(reply)
         }

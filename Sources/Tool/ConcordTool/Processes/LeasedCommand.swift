@@ -92,6 +92,7 @@ extension Tool {
         }
         defer { notice.cancel() }
         var (hasLed, isRefused) = (false, false)
+        var turnedAwayUntil: ContinuousClock.Instant?
         while true {
             var held: ConcordLease?
             do {
@@ -125,13 +126,18 @@ extension Tool {
                         "no longer the leader of \(path.text); stopped the command and campaigning again: \(cause)")
                     (wait, deadline) = (nil, nil)
                 }
-                // The library has tried for as long as the period allows, and may have used it up.
-                if case .run = claim { return .failure(error) }
+                if error.isTurnedAway { turnedAwayUntil = turnedAwayUntil ?? clock.now + ConcordClient.refusedClaimMax }
+                let awaitsToken = error.isTurnedAway && turnedAwayUntil.map { clock.now < $0 } == true
                 let mayPass =
-                    if case .leadership = claim { error.mayPassInCampaign(hasLed: hasLed) } else { error.isTransient }
+                    switch claim {
+                    case .leadership: error.mayPassInCampaign(hasLed: hasLed)
+                    // The library has outlasted outages for as long as the period allows, and may have used it up.
+                    case .run: awaitsToken && !error.outcomeUnknown && !process.hasStarted
+                    case .lock, .unscheduled, .permit: awaitsToken || error.isTransient
+                    }
                 guard mayPass, client.hasHadLease, process.interruption == nil, deadline.map({ clock.now < $0 }) ?? true
                 else { return .failure(error) }
-                if error.isRefusal, !exchange(&isRefused, with: true) {
+                if case .leadership = claim, error.isRefusal, !exchange(&isRefused, with: true) {
                     _ = fail("cannot campaign for \(path.text), and will keep trying: \(error)")
                 }
                 try? await Task.sleep(for: .milliseconds(500))

@@ -10,6 +10,7 @@ import time
 import warnings
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from unittest import mock
 from urllib.parse import parse_qs
 
 import concord
@@ -76,6 +77,13 @@ class Grants(Scripted):
         self.assertEqual(len(self.grants), 1)
         self.assertIn("Concord-Lock", first.headers)
         self.assertIn(first.body, [it.body for it in self.requests(GRANT) if "Concord-Lock" not in it.headers])
+
+    def test_a_waiter_counts_each_spell_of_refusals_by_itself(self):
+        spell = [problem(401, "unauthenticated")] * 8
+        self.script(GRANT, HELD)
+        self.script(CLAIM, *spell, problem(409, "lock_timeout"), *spell)
+        with mock.patch("concord._limits.REFUSED_CLAIM_PAUSE", 0.01), self.client.lock("/a", ttl=TTL):
+            self.assertGreaterEqual(len(self.requests(CLAIM)), 18)
 
     def test_a_free_lock_and_its_release_take_two_requests(self):
         with self.client.lock("/a b", ttl=TTL, value=b"a +&\xff") as lock:

@@ -35,8 +35,10 @@ struct PendingClaim: Sendable {
         while true {
             if Task.isCancelled { throw ConcordError(.cancelled, detail: "the task was cancelled") }
             guard !lease.isLost else { throw lost }
+            let asked = now
             let answer = await ask(pace.member)
-            if case .failed = answer {} else { refusedSince = nil }
+            // A refusal comes at once, so a request that has waited was accepted.
+            if now - asked >= ClientLimits.refusalPause * 2 { refusedSince = nil }
             switch answer {
             case .granted(let token):
                 // The process may have been paused since the grant.

@@ -41,7 +41,8 @@ extension Tool {
             return false
         }
         let outcome = await work.value
-        if let refusal = await client.endUnusedLeases(within: .milliseconds(500)), case .success = outcome {
+        let refusal = await client.endUnusedLeases(within: .milliseconds(500))
+        if let refusal, (try? outcome.get()) != nil || process.interruption != nil {
             note("\(path) may stay taken until its TTL ends, because its release was refused: \(refusal.translated)")
         }
         if let signal = process.interruption { concord_die_of(signal, 0) }
@@ -92,7 +93,7 @@ extension Tool {
         }
         defer { notice.cancel() }
         var (hasLed, isRefused) = (false, false)
-        var turnedAwayUntil: ContinuousClock.Instant?
+        var refusals = RefusalSpell()
         while true {
             var held: ConcordLease?
             do {
@@ -126,8 +127,7 @@ extension Tool {
                         "no longer the leader of \(path.text); stopped the command and campaigning again: \(cause)")
                     (wait, deadline) = (nil, nil)
                 }
-                if error.isTurnedAway { turnedAwayUntil = turnedAwayUntil ?? clock.now + ConcordClient.refusedClaimMax }
-                let awaitsToken = error.isTurnedAway && turnedAwayUntil.map { clock.now < $0 } == true
+                let awaitsToken = error.isTurnedAway && refusals.mayWaitAfterAnother()
                 let mayPass =
                     switch claim {
                     case .leadership: error.mayPassInCampaign(hasLed: hasLed)
@@ -296,3 +296,16 @@ extension Tool {
 
 /// A lock was granted beside an older permit of the same path, or a permit beside an older lock.
 private struct SecondClaim: Error {}
+
+/// Refusals that follow each other closely. A later spell starts afresh.
+private struct RefusalSpell {
+    private var times: (first: ContinuousClock.Instant, last: ContinuousClock.Instant)?
+
+    /// Records a refusal, and returns whether the spell is still short enough to wait for its end.
+    mutating func mayWaitAfterAnother() -> Bool {
+        let now = ContinuousClock.now
+        let first = times.flatMap { now - $0.last < ConcordClient.refusedClaimMax ? $0.first : nil } ?? now
+        times = (first, now)
+        return now - first < ConcordClient.refusedClaimMax
+    }
+}

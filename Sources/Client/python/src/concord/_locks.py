@@ -147,6 +147,8 @@ class Contender:
                 return None
         refusals = 0
         while True:
+            asked = now()
+            earlier, refusals = refusals, 0
             try:
                 if (token := await self._ask(kept, value, wait, deadline)) is not None:
                     return token
@@ -159,7 +161,8 @@ class Contender:
                     raise
             except ConcordError as error:
                 # The lease keeps its place and may hold the lock by now, so a token that comes late is worth a wait.
-                refusals += 1
+                # A refusal comes at once, so a request that has waited ends the spell before it.
+                refusals = 1 if now() - asked > limits.PATIENCE_MAX else earlier + 1
                 is_patient = self.was_admitted and refusals <= limits.REFUSED_CLAIMS_MAX and now() < deadline
                 if not (is_patient and is_turned_away(error)):
                     raise

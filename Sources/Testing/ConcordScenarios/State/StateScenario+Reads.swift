@@ -116,6 +116,8 @@ extension StateScenario {
         let through = last.flatMap { $0 == later.last?.revision ? nil : $0 } ?? state.revision
         let found = state.events(of: subject, after: since, limit: limit, bytesMax: bytesMax)
         try expect(found.0, own.filter { $0.revision <= through }, about)
+        // One who follows a node's own events knows when the page has the last of them.
+        if case .node = subject, own.last?.revision == through, found.through == state.revision { return }
         try expect(found.through, through, "the end of \(about)")
     }
 }

@@ -48,6 +48,8 @@ let hotModules = [
     "ConcordModel", "ConcordRaft", "ConcordState", "ConcordReplica", "ConcordGateway", "ConcordHTTP",
     "ConcordEndpoints", "concord-work",
 ]
+/// The other protocols, whose calls refer to each other without owning.
+let frontEndModules = ["ConcordEtcd", "ConcordZooKeeper", "ConcordConsul"]
 
 /// The folders of `Sources`, and the targets in each.
 let folders = [
@@ -63,7 +65,7 @@ let folders = [
     ],
     "Server": [
         "ConcordServer", "ConcordAgent", "ConcordDrivers", "ConcordProbe", "ConcordLinux", "CConcordLinux",
-        "CConcordAllocator", "CConcordManual", "ConcordKerberos", "CConcordKerberos", "concordd",
+        "CConcordAllocator", "CConcordManual", "CConcordZlib", "ConcordKerberos", "CConcordKerberos", "concordd",
     ],
     "Client": ["ConcordClient", "ConcordTestKit", "CConcordTasks"],
     "Tool": [
@@ -93,6 +95,7 @@ func settings(_ name: String) -> [SwiftSetting] {
     let common =
         strict + [wholeModules] + (isForDebugger ? [] : [lineTables])
         + (hotModules.contains(name) ? [noAccessChecks, eagerMoves] : [])
+        + (frontEndModules.contains(name) ? [noAccessChecks] : [])
     if name == "ConcordBytes", !isForDebugger { return common + [optimized] }
     // An optimized model halves the time of a seed, which pays before thousands of them.
     if name == "ConcordReference", Context.environment["CONCORD_MANY_SEEDS"] != nil { return common }
@@ -171,6 +174,7 @@ let package = Package(
         cModule("CConcordLinux", libraries: ["ssl", "crypto"]),
         cModule("CConcordHTTP2", libraries: ["nghttp2"]),
         cModule("CConcordAllocator", libraries: ["mimalloc"]),
+        cModule("CConcordZlib", libraries: ["z"]),
         cModule("CConcordManual"),
         cModule("CConcordKerberos"),
         cModule("CConcordProcess"),
@@ -182,7 +186,7 @@ let package = Package(
         module("ConcordModel", ["ConcordBytes", "ConcordText"]),
         module("ConcordAPI", ["ConcordModel", "ConcordBytes", "ConcordText"]),
         module("ConcordRaft", ["ConcordBytes"]),
-        module("ConcordState", ["ConcordModel", "ConcordBytes"]),
+        module("ConcordState", ["ConcordModel", "ConcordBytes", "ConcordText"]),
         module("ConcordStorage", ["ConcordRaft", "ConcordBytes"]),
         module(
             "ConcordReplica",
@@ -201,7 +205,7 @@ let package = Package(
         module(
             "ConcordDNS",
             [
-                "ConcordConsul", "ConcordEndpoints", "ConcordGateway", "ConcordAPI", "ConcordReplica", "ConcordState",
+                "ConcordConsul", "ConcordGateway", "ConcordAPI", "ConcordReplica", "ConcordState",
                 "ConcordModel", "ConcordBytes", "ConcordText",
             ]),
         module(
@@ -264,7 +268,7 @@ let package = Package(
                 "ConcordReplica", "ConcordStorage", "ConcordState", "ConcordRaft", "ConcordModel", "ConcordBytes",
                 "ConcordCommandLine", "ConcordDNS", "ConcordZooKeeper", "ConcordGateway", "ConcordProbe",
                 "CConcordManual", "ConcordEtcd", "ConcordConsul", "ConcordAgent", "ConcordFrontEnds",
-                "ConcordCalendar", "ConcordServiceFiles", "ConcordKerberos", "ConcordText",
+                "ConcordCalendar", "ConcordServiceFiles", "ConcordKerberos", "ConcordText", "CConcordZlib",
             ]),
         module(
             "ConcordClient",

@@ -9,12 +9,12 @@ FROM swift:6.3-bookworm AS build
 
 RUN apt-get update -q \
     && apt-get install -y -q --no-install-recommends libssl-dev libnghttp2-dev libmimalloc-dev ca-certificates \
-        tzdata \
+        zlib1g-dev tzdata \
     && rm -rf /var/lib/apt/lists/* \
     # Put the libraries' archives in a directory that the linker searches first, so that they are linked statically.
     && mkdir /static \
     && ln -s /usr/lib/*-linux-gnu/libcrypto.a /usr/lib/*-linux-gnu/libssl.a \
-        /usr/lib/*-linux-gnu/libnghttp2.a /static/ \
+        /usr/lib/*-linux-gnu/libnghttp2.a /usr/lib/*-linux-gnu/libz.a /static/ \
     # Debian has no archive of mimalloc.
     && cp -L /usr/lib/*-linux-gnu/libmimalloc.so.2 /
 

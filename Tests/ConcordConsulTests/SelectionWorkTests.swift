@@ -96,7 +96,6 @@ import Testing
         #expect(consul.fetch("GET /v1/" + target).body.contains("k999"))
     }
 
-    /// Long lists stay encoded while a read holds many instances.
     @Test func `many tags and much metadata are listed, matched and filtered like few`() {
         let consul = ConsulHarness()
         register(tagsCount: 100, at: consul)

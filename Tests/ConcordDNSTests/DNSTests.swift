@@ -139,22 +139,19 @@ import Testing
         let web = Array("web".utf8)
         let service = DNSService((0..<2).map { (ArraySlice("10.0.0.\($0)".utf8), 80, 1) })
         func finish(_ result: Result<DNSService, DNSCode>, count: Int = 0) -> [String] {
-            lookups.finishRead(of: web, named: web, result, instancesCount: count, now: 0)
+            lookups.finishRead(of: web, result, instancesCount: count, now: 0)
             var responses: [String] = []
             while let (response, _) = lookups.takeResponse() { responses.append(summary(response)) }
             return responses
         }
         _ = lookups.add(query, from: 0)
-        #expect(lookups.takeReads(now: 0) { $0 }.map(\.name) == [web])
+        #expect(lookups.takeReads(now: 0) == [web])
         let refused = (1...DNSLimits.waitingQueriesMax).compactMap { lookups.add(query, from: $0)?.code }
         #expect(finish(.success(service), count: DNSLimits.instancesPerMillisecond) == ["NOERROR 2 0 0"])
-        let (early, second) = (lookups.takeReads(now: 0) { $0 }, lookups.takeReads(now: 1) { $0 })
+        let (early, second) = (lookups.takeReads(now: 0), lookups.takeReads(now: 1))
         #expect(refused == [.serverFailure] && early.isEmpty && second.count == 1)
         let failures = Array(repeating: "SERVFAIL 0 0 0", count: DNSLimits.waitingQueriesMax - 1)
         #expect(finish(.failure(.serverFailure)) == failures)
-        _ = lookups.add(query, from: 0)
-        _ = lookups.takeReads(now: 1) { _ in Array("Web".utf8) }
-        #expect(finish(.success(service)) == ["SERVFAIL 0 0 0"])
     }
 
     /// Asks a member's lookups, and returns the summary and the response.
@@ -167,10 +164,10 @@ import Testing
         var lookups = DNSLookups<Int>(zone: zone)
         var response = lookups.add(try #require(DNSQuery(bytes, isStream: false)), from: 0)
         for _ in 0..<10 where response == nil {
-            for (label, _) in lookups.takeReads(now: 0, naming: { $0 }) {
+            for label in lookups.takeReads(now: 0) {
                 let host = hosts[String(decoding: label, as: UTF8.self)]
                 let service = DNSService(host.map { [(ArraySlice($0.utf8), 80, 1)] } ?? [])
-                lookups.finishRead(of: label, named: label, .success(service), instancesCount: 0, now: 0)
+                lookups.finishRead(of: label, .success(service), instancesCount: 0, now: 0)
             }
             response = lookups.takeResponse()?.response
         }

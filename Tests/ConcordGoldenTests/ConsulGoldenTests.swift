@@ -63,8 +63,7 @@ import Testing
             _ = state.apply(Command(operation: operation, featureLevel: 4, wallMilliseconds: 1000))
         }
         #expect(state.consulEntry([0x61])?.session == Self.id(1) && state.consulEntry([0x62]) == nil)
-        let instances = StepBudget.without { try state.consulInstances(on: [0x4E], &$0) }
-        #expect(instances.count == 2 && StepBudget.without(state.consulNodes).count == 2)
+        #expect(state.consulInstancesCount(on: [0x4E]) == 2 && StepBudget.without(state.consulNodes).count == 2)
         #expect(state.nextNodeDeadline != nil, "the deleted key is in its lock delay")
         try GoldenFile("consul-image").verify(imageOf: state, named: "catalog")
     }

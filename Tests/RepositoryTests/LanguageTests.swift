@@ -38,6 +38,8 @@ import Testing
         "Sources/Server/ConcordServer/Manual.swift",
         "Sources/Tool/ConcordCommandLine/Output/TerminalKeys.swift",
         "Sources/Tool/ConcordCommandLine/Program+Arguments.swift",
+        // Passes two buffers to zlib.
+        "Sources/Server/ConcordServer/Zlib.swift",
         // Creates files exclusively and replaces them atomically, which Foundation cannot do.
         "Sources/Tool/ConcordCommandLine/Output/AtomicFile.swift",
         // Holds the handle of an exchange in the C library of Kerberos.

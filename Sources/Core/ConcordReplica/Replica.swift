@@ -204,7 +204,7 @@ package struct Replica: Sendable {
         if logBackup?.awaitsDisk == false { return now }
         var deadline = writes.nextDeadline
         deadline = min(deadline, reads.nextBarrierAt ?? .max)
-        deadline = min(deadline, nextStateCheck)
+        deadline = min(deadline, stateCheckDeadline)
         if isFormed { deadline = min(deadline, now + start.raft.turnIntervalMilliseconds) }
         deadline = min(deadline, space.nextDeadline)
         deadline = min(deadline, snapshots.nextDeadline(after: now))

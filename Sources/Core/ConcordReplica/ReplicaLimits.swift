@@ -116,6 +116,8 @@
     /// Records and bytes checked per memory scrub step, which takes about 100 µs of a 2 ms turn.
     package static let scrubbedRecordsPerStep = 256
     package static let scrubbedBytesPerStep = 64 << 10
+    /// The steps that become due between two turns of a quiet member.
+    static let scrubStepsPerTurnMax: UInt64 = 3
     /// A request stops waiting for the feature level to rise this long before its timeout, so that its answer names
     /// the level as the cause.
     static let featureLevelAnswerMilliseconds: UInt64 = 200

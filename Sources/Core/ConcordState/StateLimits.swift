@@ -41,7 +41,7 @@ package enum StateLimits {
     package static let leasesMax: UInt64 = 100_000
     /// The maximum number of nodes, instances and claims per lease. Expiry removes them all in one revision.
     package static let ownedPerLeaseMax: UInt64 = 10_000
-    /// The maximum number of spellings of one name prefix that the search for a DNS label follows.
+    /// A name with more spellings than this among the services stands only for itself.
     package static let labelSpellingsMax = 8
     /// The maximum number of instances of all services, so that one query can list them (`stepsPerAnswerMax`).
     package static let instancesMax: UInt64 = 20_000
@@ -61,6 +61,8 @@ package enum StateLimits {
     package static let stepsPerNode = 10
     /// Finding a key costs about as much as a look at this many events.
     static let eventsWorthALookup = 8
+    /// A watcher of a range looks at its keys if it is further behind than this, which a busy turn does not make it.
+    static let eventsWorthARange = 256
     /// The cost of visiting one of etcd's keys, which is not copied, and the keys that one step counts.
     package static let stepsPerEtcdKey = 3
     /// The bytes that one step compares or copies, looks at one by one, and parses as JSON with many short strings.

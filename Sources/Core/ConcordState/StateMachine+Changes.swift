@@ -87,7 +87,7 @@ extension StateMachine {
     /// history reaches back far enough.
     ///
     /// The scan stops at the first revision boundary after `limit` events or `bytesMax` bytes of values, and before a
-    /// large revision. For a single node, it visits only that node's events.
+    /// large revision. For a subject with few nodes, it visits only their events.
     package func events(
         of subject: WatchSubject, after revision: Revision, limit: Int, bytesMax: Int = .max
     ) -> ([Event], through: Revision) {
@@ -102,10 +102,8 @@ extension StateMachine {
         var found: [Change] = []
         var number = tree.history.firstNumber(after: revision.rawValue)
         var (scannedCount, last, bytes) = (0, revision.rawValue, 0)
-        var own: ArraySlice<UInt64>?
-        if case .node(let key) = subject {
-            own = tree.eventNumbers(of: key.bytes, in: number..<tree.history.next)?[...]
-        }
+        let below = if case .node = subject { nil as ([UInt8], [UInt8])? } else { Tree.range(below: subject.key) }
+        var own = tree.eventNumbers(of: subject.key.bytes, and: below, in: number..<tree.history.next)?[...]
         if own != nil { number = own?.popFirst() ?? tree.history.next }
         while tree.history.events.contains(number) {
             let event = tree.history.events[number]

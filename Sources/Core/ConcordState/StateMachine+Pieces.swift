@@ -5,7 +5,8 @@ extension StateMachine {
         [
             tree.history.events.pieces, tree.nodes.pieces, tree.directories.pieces, tree.tombstones.pieces,
             tree.leases.records.pieces, tree.leases.owned.pieces, tree.deadlines.records.pieces,
-            tree.services.parts.pieces, locks.locks.pieces, locks.waiters.pieces, topics.messages.pieces,
+            tree.services.parts.pieces, tree.services.catalog.byNode.pieces, tree.services.catalog.byTags.pieces,
+            locks.locks.pieces, locks.waiters.pieces, topics.messages.pieces,
             idempotency.outcomes.pieces,
         ].flatMap { $0 }
     }

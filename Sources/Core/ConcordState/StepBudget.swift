@@ -40,7 +40,7 @@ package struct StepBudget: Sendable {
     }
 
     /// Pays for work that the request's limit does not count.
-    @inline(__always) mutating func spendFromTurn(_ steps: Int) throws(StepBudgetExceeded) {
+    @inline(__always) package mutating func spendFromTurn(_ steps: Int) throws(StepBudgetExceeded) {
         turnStepsLeft -= steps
         if turnStepsLeft < 0 { throw StepBudgetExceeded() }
     }
@@ -85,6 +85,7 @@ package struct StepBudget: Sendable {
     /// Returns where `part` first occurs. An empty part occurs at the start.
     package mutating func firstIndex(of part: [UInt8], in bytes: ArraySlice<UInt8>) throws(StepBudgetExceeded) -> Int? {
         try spend(scanning: part.count + bytes.count)
+        if part.count == 1 { return bytes.firstIndex(of: part[0]) }
         // This is the search of Knuth, Morris and Pratt, so that near matches take no further work.
         var borders = [Int](repeating: 0, count: part.count + 1)
         func extend(_ length: Int, by byte: UInt8) -> Int {

@@ -66,10 +66,11 @@ final class ConsulCall {
 
     /// The key or service that the path names.
     private var subject: (scope: Right.Scope, key: [UInt8])? {
-        let path = "\(route.path)"
-        if path == "/v1/kv/" { return (.consul, name) }
-        return ["/v1/health/service/", "/v1/catalog/service/"].contains(path)
-            ? (.services, [Key.separator] + name) : nil
+        switch route.action {
+        case .readKeys, .putKey, .deleteKeys: (.consul, name)
+        case .catalog(.health), .catalog(.service): (.services, [Key.separator] + name)
+        default: nil
+        }
     }
 
     /// The caller's node, which is named by its agent, or else by its address.
@@ -212,7 +213,8 @@ final class ConsulCall {
 
     /// Answers from the state, without an index and without blocking.
     /// - Parameter isRead: whether the reply has the headers of a read.
-    func respond(from state: StateMachine, isRead: Bool = true, _ render: @escaping Rendering) throws(ConsulReply) {
+    func respond(from state: StateMachine, isRead: Bool = true, _ plain: @escaping Rendering) throws(ConsulReply) {
+        let render = compressing(plain) ?? plain
         let finish = { [self] (reply: ConsulReply) in isRead ? respond(read: reply) : respond(reply) }
         if let reply = settings.attempt({ try render(state, &$0) }) { return finish(reply) }
         guard !frontEnd.jobs.isFull else { throw .overloaded }
@@ -220,6 +222,12 @@ final class ConsulCall {
             { settings.run(on: state) { try render(state, &$0) } ?? .tooMuchWork }
         }
         frontEnd.jobs.append(while: { [self] in isOpen }, prepare, then: finish)
+    }
+
+    /// - Returns: `nil` unless the caller asks for compressed replies.
+    func compressing(_ render: @escaping Rendering) -> Rendering? {
+        guard let compression = gateway.environment.compression, request.headers.acceptsGzip else { return nil }
+        return { state, budget in try render(state, &budget).compressed(by: compression, &budget) }
     }
 
     /// Parses the body, and goes on with what `read` makes of it.

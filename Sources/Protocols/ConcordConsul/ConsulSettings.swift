@@ -47,10 +47,10 @@ enum ConsulCallLimits {
     static let sessionMillisecondsMax: UInt64 = 86_400_000
     /// A larger body is parsed on the worker thread.
     static let inlineBodyBytes = 32 << 10
-    /// A longer list of tags or metadata stays encoded until it is used.
-    static let parsedElementsMax = 16
-    /// What a service, a node or a check costs besides its bytes, to be built and shown.
-    static let stepsPerRecord = 200
+    /// What a service, a node or a check costs besides its bytes, to be built or shown.
+    static let stepsPerRecord = 40
+    /// The same for a member or a machine in the list of those, which is built as a `GoJSON`.
+    static let stepsPerMember = 300
     /// The overhead of a key in a reply.
     static let entryBytes = 256
     static let jsonDepthMax = 16

@@ -10,7 +10,7 @@ struct IndexedRead: Sendable {
     var scope: [UInt8] = []
     /// The services that the reply shows, if the subject does not tell.
     var shown: (@Sendable (StateMachine) -> [[UInt8]])?
-    let render: Rendering
+    var render: Rendering
 }
 
 /// Makes the reply of a read. It throws only if the budget is used up.
@@ -119,7 +119,10 @@ final class QueryHub {
             dropUnused()
             scanned = (state.revision, 0)
         }
-        let identity = Key(call.target.identity + read.scope)
+        var read = read
+        let compressing = call.compressing(read.render)
+        read.render = compressing ?? read.render
+        let identity = Key([compressing == nil ? 0 : 1] + call.target.identity + read.scope)
         let view = views[identity] ?? makeView(identity, read)
         view.pending.append(call)
         enqueue(view)

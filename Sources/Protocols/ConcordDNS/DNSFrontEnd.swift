@@ -1,6 +1,5 @@
 import ConcordBytes
 import ConcordConsul
-import ConcordEndpoints
 package import ConcordGateway
 import ConcordModel
 package import ConcordReplica
@@ -17,6 +16,8 @@ package final class DNSFrontEnd<ReturnPath>: FrontEnd {
     private let gateway: Gateway
     /// `nil` without `--dns-listen`.
     private var lookups: DNSLookups<Client>?
+    /// False while `lookups` is empty. Even a look at that generic value costs each turn several percent.
+    private var hasLookups = false
     /// The label that each read is for.
     private var labels = SlotTable<[UInt8]>()
     private var replies: [(label: [UInt8], result: ReplicaReply.Result)] = []
@@ -24,6 +25,7 @@ package final class DNSFrontEnd<ReturnPath>: FrontEnd {
     private var lastActive = SlotTable<UInt64>()
     private var datagrams: [(message: [UInt8], path: ReturnPath)] = []
     private var responses: [DNSCode: UInt64] = [:]
+    private var known = KnownServices()
     private let staleMilliseconds: UInt64
 
     /// - Parameter staleMilliseconds: for how long the member answers without a leader.
@@ -33,7 +35,8 @@ package final class DNSFrontEnd<ReturnPath>: FrontEnd {
         lookups = zone.map(DNSLookups.init)
     }
 
-    package var nextDeadline: UInt64 { replies.isEmpty ? lookups?.nextDeadline ?? .max : 0 }
+    package var nextDeadline: UInt64 { !hasLookups ? .max : replies.isEmpty ? lookups?.nextDeadline ?? .max : 0 }
+    package var isIdle: Bool { !hasLookups }
     package var isBusy: Bool { false }
     package var isWatching: Bool { false }
 
@@ -79,7 +82,9 @@ package final class DNSFrontEnd<ReturnPath>: FrontEnd {
     }
 
     private func take(_ query: DNSQuery, from client: Client) {
-        if let response = lookups?.add(query, from: client) { send(response, to: client) }
+        if let response = lookups?.add(query, from: client) { return send(response, to: client) }
+        hasLookups = lookups != nil
+        gateway.wakeFrontEnds()
     }
 
     // MARK: Reads
@@ -87,15 +92,14 @@ package final class DNSFrontEnd<ReturnPath>: FrontEnd {
     /// The reads carry no credentials, so they have the rights of the port's anonymous caller. They need no admission, because
     /// there is at most one for each service, and few queries may wait.
     package func prepare(_ state: StateMachine) {
-        for (label, name) in lookups?.takeReads(now: gateway.now, naming: { state.service(labelled: $0) }) ?? [] {
+        guard hasLookups else { return }
+        for label in lookups?.takeReads(now: gateway.now) ?? [] {
             guard !gateway.member.isInOutage || !mayAnswerStale else {
                 replies.append((label, .failed(.noLeader(retryAfterMilliseconds: 0))))
                 continue
             }
-            let isOwn = AddressQuery(label: label) == .label(label)
-            let query: Query = isOwn ? .coordination(.instances(service: name)) : .access(.barrier)
             let ticket = gateway.submit(
-                .read(query, .linearizable, minimum: .zero),
+                .read(.access(.barrier), .linearizable, minimum: .zero),
                 as: gateway.caller(onPort: "dns"),
                 timeoutMilliseconds: DNSLimits.readMilliseconds, cost: nil, for: self)
             labels.insert(label, at: ticket.slot)
@@ -119,7 +123,8 @@ package final class DNSFrontEnd<ReturnPath>: FrontEnd {
 
     /// Sends the responses that are ready, for at most one step's time budget.
     package func advance(_ state: StateMachine) {
-        guard lookups != nil else { return }
+        guard hasLookups else { return }
+        defer { hasLookups = lookups?.isEmpty == false }
         for (label, result) in replies { finishRead(of: label, result, state) }
         replies = []
         let end = gateway.environment.nanoseconds() + OverloadLimits.turnNanoseconds
@@ -130,50 +135,51 @@ package final class DNSFrontEnd<ReturnPath>: FrontEnd {
     }
 
     private func finishRead(of label: [UInt8], _ result: ReplicaReply.Result, _ state: StateMachine) {
-        let name = state.service(labelled: label)
-        func finish(_ result: Result<DNSService, DNSCode>, count: Int = 0) {
-            lookups?.finishRead(of: label, named: name, result, instancesCount: count, now: gateway.now)
-        }
         switch result {
-        case .answer where gateway.member.awaitsFirstToken, .failed(.denied): finish(.failure(.refused))
-        case .answer(.coordination(.instances(let instances))):
-            let (count, bytes) = (instances.count, instances.reduce(0) { $0 + $1.document.count })
-            guard 4 * count * OverloadLimits.itemBytes + bytes > OverloadLimits.inlineBytesMax else {
-                return finish(.success(DNSService(instances.compactMap(\.listedAddress))), count: count)
-            }
-            gateway.offload {
-                DNSService(instances.compactMap(\.listedAddress))
-            } then: {
-                finish(.success($0), count: count)
-            }
-        case .answer: lookUp(AddressQuery(label: label), in: state, isStale: false, then: finish)
+        case .answer where gateway.member.awaitsFirstToken, .failed(.denied): finish(label, .failure(.refused))
+        case .answer: lookUp(label, in: state, isStale: false)
         case .failed where !gateway.member.isReady && mayAnswerStale && !gateway.member.awaitsFirstToken:
-            lookUp(AddressQuery(label: label), in: state, isStale: true, then: finish)
-        default: finish(.failure(.serverFailure))
+            lookUp(label, in: state, isStale: true)
+        default: finish(label, .failure(.serverFailure))
         }
     }
 
+    /// - Parameter instancesCount: the work that the read has taken.
+    private func finish(_ label: [UInt8], _ result: Result<DNSService, DNSCode>, instancesCount: Int = 0) {
+        lookups?.finishRead(of: label, result, instancesCount: instancesCount, now: gateway.now)
+    }
+
     /// - Parameter isStale: false if the state has passed a read barrier.
-    private func lookUp(
-        _ query: AddressQuery, in state: StateMachine, isStale: Bool,
-        then finish: @escaping (Result<DNSService, DNSCode>, Int) -> Void
-    ) {
-        let (caller, clock) = (gateway.caller(onPort: "dns"), gateway.member.access.clock)
-        guard state.denial(ofConsul: query.right(in: state), to: caller, clock: clock) == nil else {
-            return finish(.failure(.refused), 0)
+    private func lookUp(_ label: [UInt8], in state: StateMachine, isStale: Bool) {
+        let (query, clock) = (AddressQuery(label: label), gateway.member.access.clock)
+        guard state.denial(ofConsul: query.right(in: state), to: gateway.caller(onPort: "dns"), clock: clock) == nil
+        else { return finish(label, .failure(.refused)) }
+        let source = query.service(in: state).map { KnownServices.Source(of: $0, in: state) }
+        func answer(with service: DNSService, isNew: Bool, instancesCount: Int = 0) {
+            if isNew, let source { known.keep(service, for: label, from: source) }
+            var service = service
+            service.isStale = isStale
+            finish(label, .success(service), instancesCount: instancesCount)
+        }
+        if let source, let service = known.service(for: label, from: source, in: state, now: gateway.now) {
+            return answer(with: service, isNew: false)
         }
         @Sendable func read(_ budget: inout StepBudget) throws -> DNSService {
-            var service = DNSService(try query.addresses(in: state, &budget))
-            service.isStale = isStale
-            return service
+            let addresses = try query.addresses(in: state, &budget)
+            try budget.spend(addresses.count * DNSLimits.stepsPerAddress)
+            return DNSService(addresses)
         }
-        if let service = ConsulSettings().attempt(read) { return finish(.success(service), 0) }
+        if let service = ConsulSettings().attempt(read) { return answer(with: service, isNew: true) }
         gateway.offload {
             // A name selects by one tag at most, so this work grows only with the service.
             var budget = StepBudget(steps: StepBudget.unlimited)
             return (service: try? read(&budget), steps: StepBudget.unlimited - budget.stepsLeft)
-        } then: {
-            finish($0.service.map { .success($0) } ?? .failure(.serverFailure), $0.steps / DNSLimits.stepsPerInstance)
+        } then: { [self] in
+            let count = $0.steps / DNSLimits.stepsPerInstance
+            guard let service = $0.service else {
+                return finish(label, .failure(.serverFailure), instancesCount: count)
+            }
+            answer(with: service, isNew: true, instancesCount: count)
         }
     }
 

@@ -26,6 +26,12 @@ package enum DNSLimits {
     package static let instancesPerMillisecond = 40
     /// In a read of Consul's catalog, this much work counts as an instance.
     static let stepsPerInstance = 500
+    /// The work of adding an address to a `DNSService`.
+    static let stepsPerAddress = 40
+    /// The names and addresses that a member keeps ready for the next query. They take about 8 MB.
+    static let knownRecordsMax = 25_000
+    /// All are then forgotten, so that nothing read from a damaged state outlasts its repair for long.
+    static let knownMilliseconds: UInt64 = 10_000
     /// How long a connection may go without a complete query.
     package static let idleMilliseconds: UInt64 = 10_000
 }

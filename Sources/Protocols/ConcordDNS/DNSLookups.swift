@@ -6,8 +6,6 @@ package struct DNSLookups<Client> {
     private typealias Waiter = (query: DNSQuery, client: Client)
 
     private struct Lookup {
-        /// The registered name of the service being read, which may differ from its label.
-        var name: [UInt8] = []
         var reading: [Waiter] = []
         var next: [Waiter] = []
         var notBefore: UInt64 = 0
@@ -34,6 +32,8 @@ package struct DNSLookups<Client> {
         }
     }
 
+    var isEmpty: Bool { count == 0 && lookups.isEmpty }
+
     var nextDeadline: UInt64 {
         // This runs in every turn, and a key path of a generic type would be built anew each time.
         var deadline: UInt64 = answerable.isEmpty ? .max : 0
@@ -41,25 +41,20 @@ package struct DNSLookups<Client> {
         return deadline
     }
 
-    /// Returns the reads that are due.
-    /// - Parameter naming: returns the name of the service that a label stands for in this member's current state.
-    package mutating func takeReads(now: UInt64, naming: ([UInt8]) -> [UInt8]) -> [(label: [UInt8], name: [UInt8])] {
-        var reads: [(label: [UInt8], name: [UInt8])] = []
+    /// Returns the labels whose reads are due.
+    package mutating func takeReads(now: UInt64) -> [[UInt8]] {
+        var labels: [[UInt8]] = []
         for (label, lookup) in lookups where lookup.reading.isEmpty && lookup.notBefore <= now {
-            lookups[label] = lookup.next.isEmpty ? nil : Lookup(name: naming(label), reading: lookup.next)
-            if let name = lookups[label]?.name { reads.append((label, name)) }
+            lookups[label] = lookup.next.isEmpty ? nil : Lookup(reading: lookup.next)
+            if !lookup.next.isEmpty { labels.append(label) }
         }
-        return reads
+        return labels
     }
 
-    /// - Parameter name: what the label stood for when the read was answered.
     package mutating func finishRead(
-        of label: [UInt8], named name: [UInt8], _ result: Result<DNSService, DNSCode>, instancesCount: Int, now: UInt64
+        of label: [UInt8], _ result: Result<DNSService, DNSCode>, instancesCount: Int, now: UInt64
     ) {
         guard let lookup = lookups[label] else { return }
-        var result = result
-        // The name was chosen before the member had caught up, so the list may be that of the wrong service.
-        if case .success = result, name != lookup.name { result = .failure(.serverFailure) }
         lookups[label] = Lookup(
             next: lookup.next, notBefore: now + UInt64(instancesCount / DNSLimits.instancesPerMillisecond))
         answerable += lookup.reading.map { ($0, result) }

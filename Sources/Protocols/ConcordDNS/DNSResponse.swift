@@ -1,3 +1,5 @@
+import ConcordBytes
+
 /// An encoded response, which never exceeds the size that its query allows.
 package struct DNSResponse: Sendable {
     /// The raw value is the offset of the section's record count in the header.
@@ -29,7 +31,10 @@ package struct DNSResponse: Sendable {
         self.code = code
         let authoritative: UInt16 = code == .noError || code == .nameError ? 0x0400 : 0
         let flags = 0x8000 | query.echoedFlags | authoritative | UInt16(code.rawValue & 0x0F)
-        bytes = [query.id, flags, query.question.isEmpty ? 0 : 1, 0, 0, 0].flatMap(\.wire) + query.question
+        bytes = [UInt8](atMost: DNSLimits.plainDatagramBytes) {
+            for field in [query.id, flags, query.question.isEmpty ? 0 : 1, 0, 0, 0] { $0.write(field.byteSwapped) }
+        }
+        bytes += query.question
         var opt: [UInt8] = []
         if let edns = query.edns {
             opt = [0] + RecordType.opt.rawValue.wire + UInt16(DNSLimits.queryBytesMax).wire
@@ -50,11 +55,15 @@ package struct DNSResponse: Sendable {
         // A resolver that kept a CNAME would apply it to SRV queries too.
         let ttl = type == .cname ? 0 : UInt16(DNSLimits.ttlSeconds)
         guard owner < 0x4000, DNSResponse.recordBytes + data.count <= room else { return false }
-        for field in [0xC000 | UInt16(owner), type.rawValue, 1, 0, ttl, UInt16(data.count)] {
-            bytes.append(UInt8(field >> 8))
-            bytes.append(UInt8(field & 0xFF))
+        bytes.append(atMost: DNSResponse.recordBytes + data.count) {
+            $0.write((0xC000 | UInt16(owner)).byteSwapped)
+            $0.write(type.rawValue.byteSwapped)
+            // The class is IN.
+            $0.write(UInt16(1).byteSwapped)
+            $0.write(UInt32(ttl).byteSwapped)
+            $0.write(UInt16(data.count).byteSwapped)
+            $0.writeRaw(data)
         }
-        bytes += data
         countRecord(in: section)
         return true
     }

@@ -128,7 +128,11 @@ package struct DNSZone: Sendable {
 
     private func answer(_ query: DNSQuery, withHostsOf service: DNSService) -> DNSResponse {
         guard let host = hostName(for: query, in: service) else {
-            return answer(query, with: service.version4 + service.version6)
+            let (version4, version6) = (service.version4, service.version6)
+            let all =
+                query.type == .a
+                ? version4 : query.type == .aaaa ? version6 : query.type == .any ? version4 + version6 : []
+            return addresses(all, query)
         }
         return DNSResponse(.noError, to: query) { $0.add(alias: detour(for: query, in: service) ?? host) }
     }
@@ -167,17 +171,21 @@ package struct DNSZone: Sendable {
         return DNSResponse(.noError, to: query) { response in
             var records: [(data: [UInt8], host: DNSService.Host)] = []
             var room = response.room
+            let encodedParent = DNSResponse.encode(parent)
             for (target, weight) in service.targets {
+                var data = ByteWriter(capacity: 48 + encodedParent.count)
+                for number in [1, service.scaled(weight), target.port] { data.write(number.byteSwapped) }
                 // RFC 2782 forbids compressing the target.
-                let host =
-                    switch target.host {
-                    case .address(let address): DNSResponse.encode([DNSService.label(of: address)] + parent)
-                    case .name(let labels): DNSResponse.encode(labels)
-                    }
-                let data = [1, service.scaled(weight), target.port].flatMap(\.wire) + host
+                switch target.host {
+                case .address(let address):
+                    data.write(UInt8(2 * address.count))
+                    data.writeRaw(DNSService.label(of: address))
+                    data.writeRaw(encodedParent)
+                case .name(let labels): data.writeRaw(DNSResponse.encode(labels))
+                }
                 room -= DNSResponse.recordBytes + data.count
                 guard room >= 0 else { break }
-                records.append((data, target.host))
+                records.append((data.bytes, target.host))
             }
             var random = SeededRandom(seed: seed)
             for last in records.indices.dropFirst() { records.swapAt(last, Int(random.below(UInt64(last + 1)))) }

@@ -1,3 +1,5 @@
+package import ConcordAPI
+
 /// The settings of etcd's protocol that are fixed at startup.
 package struct EtcdSettings: Sendable {
     /// PBKDF2 with HMAC-SHA-256, which returns 32 bytes. It runs on the worker thread.
@@ -8,6 +10,8 @@ package struct EtcdSettings: Sendable {
     /// The release of etcd that clients are told of.
     package var version = EtcdSettings.defaultVersion
     package var deriveKey: KeyDerivation
+    /// Starts the digest of a snapshot, which libcrypto computes several times as fast.
+    package var makeDigest: @Sendable () -> any StreamDigest = { SHA256() }
     package var budgets = EtcdBudgets()
 
     /// kubeadm raises the patch release that it demands from time to time, so this is above all real ones.

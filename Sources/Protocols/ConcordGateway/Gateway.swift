@@ -13,11 +13,15 @@ package final class Gateway {
         package var nanoseconds: () -> UInt64
         package var randomBytes: (_ count: Int) -> [UInt8]
         package var zones: ZoneDatabase
+        /// `nil` leaves all responses as they are.
+        package var compression: HTTPCompression?
 
         package init(
             nanoseconds: @escaping () -> UInt64, randomBytes: @escaping (Int) -> [UInt8],
+            compression: HTTPCompression? = nil,
             zones: ZoneDatabase = ZoneDatabase()
         ) {
+            self.compression = compression
             self.zones = zones
             self.nanoseconds = nanoseconds
             self.randomBytes = randomBytes

@@ -10,12 +10,25 @@ struct ZNodeReader {
     /// The reads that the caller was not allowed.
     private(set) var denials: [(code: OpCode, path: [UInt8])] = []
 
-    init(caller: ZNodeCaller) { self.caller = caller }
+    /// A list that may serve the read.
+    private let known: ChildList?
+    /// The last list that the read had to make.
+    private(set) var madeList: ChildList?
+
+    init(caller: ZNodeCaller, known: ChildList?) {
+        self.caller = caller
+        self.known = known
+    }
 
     /// Returns whether answering could take longer than a turn.
-    static func isLarge(_ request: Request, in state: StateMachine) -> Bool {
+    static func isLarge(_ request: Request, known: ChildList?, in state: StateMachine) -> Bool {
         func work(_ code: OpCode, _ path: [UInt8]) -> Int {
-            guard let node = state.znode(Key(znodePath: path)) else { return 1 }
+            let key = Key(znodePath: path)
+            guard let node = state.znode(key) else { return 1 }
+            if let known, known.isCurrent(for: key, node.stat), known.bytes.count <= ZooKeeperLimits.copiedListBytesMax
+            {
+                return 1
+            }
             return 1 + (code.listsChildren ? Int(node.stat.childrenCount) / 2 : (node.value?.count ?? 0) / 1024)
         }
         switch request {
@@ -82,12 +95,12 @@ struct ZNodeReader {
         }
         switch code {
         case .getChildren, .getChildren2:
-            let limit = writer.count + ZooKeeperLimits.listingBytesMax
-            writer.writeInt(Int32(clamping: node.stat.childrenCount))
-            state.forEachChildName(of: key) { if writer.count <= limit { writer.writeBuffer($0) } }
-            work += Int(node.stat.childrenCount) / 8
-            guard writer.count <= limit else { throw .quotaExceeded }
-        case .getData: writer.writeBuffer(node.value)
+            let list = try childList(of: key, node.stat, in: state)
+            writer.expect(list.bytes.count + ByteWriter.statBytes)
+            writer.writeRaw(list.bytes)
+        case .getData:
+            writer.expect(4 + (node.value?.count ?? 0) + ByteWriter.statBytes)
+            writer.writeBuffer(node.value)
         case .getACL: write(node.acl, masksDigests: !state.grants(node.acl, .admin, on: key, to: caller), into: &writer)
         case .getAllChildrenNumber:
             let count = state.descendantsCount(of: key)
@@ -96,6 +109,16 @@ struct ZNodeReader {
         default: break
         }
         if code != .getChildren, code != .getAllChildrenNumber { writer.writeStat(node.stat) }
+    }
+
+    private mutating func childList(of key: Key, _ stat: ZNodeStat, in state: StateMachine) throws(ZooKeeperError)
+        -> ChildList
+    {
+        if let known, known.isCurrent(for: key, stat) { return known }
+        work += Int(stat.childrenCount) / 8
+        madeList = ChildList(of: key, stat, in: state, bytesMax: ZooKeeperLimits.listingBytesMax)
+        guard let madeList else { throw .quotaExceeded }
+        return madeList
     }
 
     private func write(_ acl: ACL, masksDigests: Bool, into writer: inout ByteWriter) {

@@ -69,7 +69,8 @@ extension ZooKeeperFrontEnd {
     func offloadRead(_ pending: ZooKeeperConnection.Pending, on connection: ZooKeeperConnection, _ state: StateMachine)
         -> Bool
     {
-        guard pending.reply == nil, ZNodeReader.isLarge(pending.request, in: state) else { return false }
+        let known = childLists[pending.request]
+        guard pending.reply == nil, ZNodeReader.isLarge(pending.request, known: known, in: state) else { return false }
         let caller = caller(connection, state)
         var request = pending.request
         if case .read(let code, let path, let setsWatch) = request {
@@ -83,13 +84,13 @@ extension ZooKeeperFrontEnd {
         connection.isWaiting = true
         connection.queue[connection.queue.startIndex].revision = state.revision
         gateway.offload { [xid = pending.xid, request] in
-            var (reader, writer) = (ZNodeReader(caller: caller), ByteWriter())
+            var (reader, writer) = (ZNodeReader(caller: caller, known: known), ByteWriter())
             let error = writer.writeReply(xid: xid, at: state.revision) { writer throws(ZooKeeperError) in
                 try reader.answer(request, from: state, into: &writer)
             }
-            return (writer.bytes, error, reader.denials)
-        } then: { [self] packet, error, denials in
-            for (code, path) in denials { deny(code, path, .noAuth, connection) }
+            return (writer.bytes, error, reader)
+        } then: { [self] packet, error, reader in
+            finish(reader, on: connection)
             connection.isWaiting = false
             guard connection.isOpen else { return }
             connection.queue[connection.queue.startIndex].reply = (packet, error)
@@ -97,6 +98,11 @@ extension ZooKeeperFrontEnd {
             schedule(connection)
         }
         return true
+    }
+
+    private func finish(_ reader: ZNodeReader, on connection: ZooKeeperConnection) {
+        for (code, path) in reader.denials { deny(code, path, .noAuth, connection) }
+        if let list = reader.madeList { childLists.keep(list, bytesMax: gateway.limits.responseBytesMax / 16) }
     }
 
     private func writeBody(
@@ -142,10 +148,10 @@ extension ZooKeeperFrontEnd {
     private func read(
         _ request: Request, on connection: ZooKeeperConnection, _ state: StateMachine, into writer: inout ByteWriter
     ) throws(ZooKeeperError) {
-        var reader = ZNodeReader(caller: caller(connection, state))
+        var reader = ZNodeReader(caller: caller(connection, state), known: childLists[request])
         defer {
             workLeft -= reader.work
-            for (code, path) in reader.denials { deny(code, path, .noAuth, connection) }
+            finish(reader, on: connection)
         }
         guard case .read(let code, let path, watches: true) = request else {
             return try reader.answer(request, from: state, into: &writer)

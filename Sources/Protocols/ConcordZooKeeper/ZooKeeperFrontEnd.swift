@@ -33,6 +33,7 @@ package final class ZooKeeperFrontEnd: FrontEnd {
     private var lastID: UInt64 = 0
     var submissions = SlotTable<Submission>()
     var watches: WatchTable
+    var childLists = ChildLists()
     /// No request is served while there are any.
     let changes: ChangeQueue
     /// What is left to send of the last change that was taken from `changes`, which is not empty until then.
@@ -119,6 +120,7 @@ package final class ZooKeeperFrontEnd: FrontEnd {
         renew(connection)
         connection.discardRequests()
         watches.abandon(by: connection.id)
+        if connections.isEmpty { childLists = ChildLists() }
     }
 
     package func stop(_ phase: StopPhase) {
@@ -356,6 +358,8 @@ package final class ZooKeeperFrontEnd: FrontEnd {
             gateway.metrics.countRefusal(.queue)
         }
         let outageReason = outageReason
+        // A state that has diverged may have given wrong lists.
+        if outageReason != nil { childLists = ChildLists() }
         for connection in connectionsBySlot.elements {
             if now - connection.heardAt > max(connection.timeoutMilliseconds, connection.isOpen ? 0 : 1000) {
                 gateway.close(connection.channel)

@@ -22,6 +22,11 @@ package enum ZooKeeperLimits {
     static let stepsPerRound = 16_384
     /// The size of the names in a list of children. Java clients accept 1 MiB by default.
     static let listingBytesMax = 32 << 20
+    /// A shorter list of children is made anew as quickly as it is found.
+    static let keptListBytesMin = 128
+    static let keptListOverheadBytes = 256
+    /// A longer list is copied to its reply on the worker thread.
+    static let copiedListBytesMax = 4 << 20
     /// The further reads of a `multiRead` fail once its reply has this size, or its listings have done this much work.
     static let multiReadBytesMax = 16 << 20
     static let multiReadWorkMax = 25_000

@@ -170,6 +170,23 @@ int concord_hmac_sha256(const uint8_t *key, size_t key_count, const uint8_t *byt
     return 0;
 }
 
+EVP_MD_CTX *concord_sha256_new(void) {
+    EVP_MD_CTX *context = EVP_MD_CTX_new();
+    if (context && EVP_DigestInit_ex(context, EVP_sha256(), NULL)) return context;
+    EVP_MD_CTX_free(context);
+    return NULL;
+}
+
+int concord_sha256_update(EVP_MD_CTX *context, const void *bytes, size_t count) {
+    return EVP_DigestUpdate(context, bytes, count) ? 0 : -EIO;
+}
+
+int concord_sha256_finish(EVP_MD_CTX *context, uint8_t *result) {
+    return EVP_DigestFinal_ex(context, result, NULL) ? 0 : -EIO;
+}
+
+void concord_sha256_free(EVP_MD_CTX *context) { EVP_MD_CTX_free(context); }
+
 int concord_compare(const uint8_t *left, const uint8_t *right, size_t count) {
     return CRYPTO_memcmp(left, right, count);
 }

@@ -3,8 +3,8 @@ internal import CConcordLinux
 /// Lets a thread look for work briefly before it sleeps, but only while work keeps arriving. Waking an idle processor
 /// takes longer than most steps of a write.
 package struct Lookout: Sendable {
-    /// About two round trips and a sync on one site.
-    package static let lookNanoseconds: UInt64 = 300_000
+    /// About what it costs to sleep and to be woken, so that a look in vain at most doubles that.
+    package static let lookNanoseconds: UInt64 = 60_000
     /// Work that arrives less often than this is not worth any waiting.
     package static let gapNanosecondsMax: UInt64 = 2_000_000
     /// Ends the looking even if the clock stands still.

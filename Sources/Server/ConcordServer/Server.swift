@@ -238,6 +238,7 @@ package enum Server {
             Replica(start),
             environment: .init(
                 nanoseconds: SystemClock.monotonicNanoseconds, randomBytes: SystemRandom.bytes,
+                compression: HTTPCompression(gzip: Zlib.gzip),
                 zones: ZoneDatabase(ZoneCache().zone)),
             requiresTokens: configuration.requiresTokens, now: start.now)
         var credentials = PeerCredentials(

@@ -43,7 +43,7 @@ package struct ServerConfiguration: Sendable {
     var consulListen: HostAndPort?
     var consul = ConsulSettings()
     var servesEtcd = false
-    var etcd = EtcdSettings(deriveKey: PasswordKey.derive)
+    var etcd = EtcdSettings.withLibcrypto
     var zooKeeper: (address: HostAndPort, settings: ZooKeeperSettings, plainAddress: HostAndPort?)?
     var slowRequestMilliseconds = UInt64.max
     var connectionsPerAddress: Int?
@@ -202,3 +202,13 @@ package struct ServerConfiguration: Sendable {
         SocketAddress.literal(address)
     }
 }
+
+extension EtcdSettings {
+    fileprivate static var withLibcrypto: EtcdSettings {
+        var settings = EtcdSettings(deriveKey: PasswordKey.derive)
+        settings.makeDigest = { LibcryptoSHA256() }
+        return settings
+    }
+}
+
+extension LibcryptoSHA256: StreamDigest {}

@@ -22,6 +22,8 @@ struct StateComparison {
         case "lastFreed", "panicSettingRevision", "oldest": .skip
         // Its keys hold the numbers of events, which an image does not keep.
         case "_closedDeletions": .skip
+        // It forgets its outdated records late, so an invariant compares the others.
+        case "catalogChanges": .skip
         // The image's hash covers these.
         case "origins", "compiled", "detail": .skip
         case "bodyBytesMax": .bound { $0 as? Int ?? 0 >= $1 as? Int ?? .max }

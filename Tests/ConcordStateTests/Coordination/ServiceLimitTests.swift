@@ -24,11 +24,10 @@ import Testing
 
     @Test func `a DNS label finds its own name, or else the only other spelling of it`() {
         let others = ["abcd1", "abcD1", "abCd1", "abCD1", "aBcd1", "aBcD1", "aBCd1", "aBCD1"]
-        let limit = StateLimits.labelSpellingsMax
         let cases: [(names: [String], label: String, expected: String)] = [
             (["Api.V2", "api", "api-v22"], "api-v2", "Api.V2"), (["Web", "web"], "web", "web"),
             (["Web", "WEB"], "web", "web"), (["Webs"], "web", "web"),
-            (others.prefix(limit - 1) + ["ABCD"], "abcd", "ABCD"), (others.prefix(limit) + ["ABCD"], "abcd", "abcd"),
+            (others + ["ABCD"], "abcd", "ABCD"), (["A-B"], "a.b", "a.b"),
         ]
         for (names, label, expected) in cases {
             var machine = StateMachine.withLeases

@@ -67,6 +67,9 @@ extension Replica {
         return min(comparison.reportDueAt, isStateDiverged ? .max : scrubs.dueAt)
     }
 
+    /// The scrub wakes no member. It keeps its pace in the turns that heartbeats cause anyway.
+    @inline(__always) var stateCheckDeadline: UInt64 { isFormed ? comparison.reportDueAt : .max }
+
     mutating func checkState() {
         guard raft != nil else { return }
         if now >= comparison.reportDueAt {

@@ -13,13 +13,17 @@ struct ScrubSchedule: Sendable {
         dueAt = start.now + (start.snapshot == nil ? 0 : start.stateChecks.pauseMilliseconds)
     }
 
+    /// Takes the steps that have become due since the last turn.
     /// - Returns: whether the state is sound, once a pass has ended.
     mutating func step(in state: StateMachine, _ settings: StateCheckSettings, now: UInt64) -> Bool? {
         if pass == nil { pass = StateScrub(state) }
+        let steps = min(1 + (now - dueAt) / settings.stepMilliseconds, ReplicaLimits.scrubStepsPerTurnMax)
         let isSound = pass?.advance(
-            in: state, records: ReplicaLimits.scrubbedRecordsPerStep, bytes: ReplicaLimits.scrubbedBytesPerStep)
+            in: state, records: Int(steps) * ReplicaLimits.scrubbedRecordsPerStep,
+            bytes: Int(steps) * ReplicaLimits.scrubbedBytesPerStep)
         if isSound == true { passesCount += 1 }
-        dueAt = now + (isSound == true ? settings.pauseMilliseconds : settings.stepMilliseconds)
+        let next = max(dueAt + steps * settings.stepMilliseconds, now + 1)
+        dueAt = isSound == true ? now + settings.pauseMilliseconds : next
         return isSound
     }
 

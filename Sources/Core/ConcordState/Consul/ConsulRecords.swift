@@ -27,6 +27,21 @@ package struct ConsulNode: Equatable, Sendable {
     }
 }
 
+extension ConsulNode {
+    init?(_ body: Body) {
+        var reader = ByteReader(body.bytes, in: body.valueRange)
+        guard body.keyCount > 2, ConsulSpace(of: body.bytes) == .node else { return nil }
+        do {
+            self.init(
+                name: Array(body.bytes[2..<body.keyCount]),
+                document: try reader.readOptionalBytes(limit: ConsulLimits.documentBytesMax),
+                maintenance: try reader.readOptionalBytes(limit: ConsulLimits.textBytesMax))
+        } catch {
+            return nil
+        }
+    }
+}
+
 extension Body {
     /// The flags, the lock index and the session's secret precede a key's value.
     static let consulHeaderBytes = 24
@@ -68,13 +83,10 @@ extension NodeRecord {
     }
 
     var consulNode: ConsulNode? {
-        guard consulSpace == .node else { return nil }
-        var reader = ByteReader(body.bytes, in: body.valueRange)
-        return try? ConsulNode(
-            name: Array(body.bytes[2..<body.keyCount]),
-            document: reader.readOptionalBytes(limit: ConsulLimits.documentBytesMax),
-            maintenance: reader.readOptionalBytes(limit: ConsulLimits.textBytesMax),
-            created: Revision(createRevision), modified: Revision(modifyRevision))
+        var node = ConsulNode(body)
+        node?.created = Revision(createRevision)
+        node?.modified = Revision(modifyRevision)
+        return node
     }
 
     /// Whether `apply` could have made this node.
@@ -95,44 +107,6 @@ extension NodeRecord {
     }
 }
 
-extension OrderedIndex {
-    /// Visits the records whose keys start with `prefix`, in order, until `visit` returns false.
-    func forEach(startingWith prefix: [UInt8], _ visit: (Record) -> Bool) {
-        var cursor = seek(prefix)
-        while let record = record(at: cursor), record.keyCount >= prefix.count,
-            record.keyBytes.matches(bytes: prefix, in: 0..<prefix.count), visit(record)
-        {
-            advance(&cursor)
-        }
-    }
-
-    /// The same, but pays for each record before it is visited.
-    func forEach(
-        startingWith prefix: [UInt8], _ budget: inout StepBudget, _ visit: (Record, inout StepBudget) throws -> Bool
-    ) throws(StepBudgetExceeded) {
-        var hasFailed = false
-        forEach(startingWith: prefix) { record in
-            do {
-                try budget.spend(StateLimits.stepsPerEtcdKey + record.keyCount / StateLimits.comparedBytesPerStep)
-                return try visit(record, &budget)
-            } catch {
-                hasFailed = true
-                return false
-            }
-        }
-        if hasFailed { throw StepBudgetExceeded() }
-    }
-
-    func compactMap<Element>(startingWith prefix: [UInt8], _ transform: (Record) -> Element?) -> [Element] {
-        var found: [Element] = []
-        forEach(startingWith: prefix) { record in
-            if let element = transform(record) { found.append(element) }
-            return true
-        }
-        return found
-    }
-}
-
 extension Tree {
     /// Decodes the nodes whose keys start with `prefix`, and pays for the bytes that this copies.
     func decodeNodes<Element>(
@@ -150,5 +124,8 @@ extension Tree {
 
 extension [UInt8] {
     /// The bytes with their ASCII letters in lower case.
-    package var folded: [UInt8] { map(\.asciiLowercased) }
+    package var folded: [UInt8] {
+        guard contains(where: { $0 != $0.asciiLowercased }) else { return self }
+        return map(\.asciiLowercased)
+    }
 }

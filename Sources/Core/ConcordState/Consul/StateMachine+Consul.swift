@@ -121,6 +121,7 @@ extension Tree {
     @inline(never) mutating func countHidden(_ body: Body, by step: Int) {
         lockDelays.count(body, by: step)
         silentMachines.count(body, by: step)
+        if body.isCatalogNode { services.catalog.count(node: body, by: step) }
     }
 
     /// Creates or replaces a node that has no parent.

@@ -232,6 +232,6 @@ extension ServiceIndex {
     }
 
     private func keys(_ prefix: [UInt8]) -> [Key] {
-        parts.compactMap(startingWith: prefix) { Key(Array($0.key[Int($0.position)...])) }
+        parts.compactMap(startingWith: prefix) { Key($0.target) }
     }
 }

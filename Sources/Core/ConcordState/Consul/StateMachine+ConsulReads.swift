@@ -1,49 +1,19 @@
-import ConcordBytes
+package import ConcordBytes
 package import ConcordModel
 
-/// What an index of Consul's API belongs to.
-package enum ConsulSubject: Hashable, Sendable {
-    case key([UInt8])
-    case prefix([UInt8])
-    case session(LeaseID)
-    case sessions
-    /// The instances of a service, in any spelling of its name.
+/// Which instances a read of Consul's catalog needs.
+package enum ConsulSelection: Sendable {
+    case all
+    /// Those of the services that a name stands for.
     case service([UInt8])
-    /// All services and nodes.
-    case catalog
-
-    /// The range in which `StateMachine.consulChanges` reports the changes of this subject.
-    package var range: (lower: [UInt8], upper: [UInt8]) {
-        func single(_ key: [UInt8]) -> ([UInt8], [UInt8]) { (key, key + [0]) }
-        return switch self {
-        case .key(let key): single(ConsulSpace.key.stored(key))
-        case .prefix(let prefix): ConsulSubject.range(startingWith: ConsulSpace.key.stored(prefix))
-        case .session(let lease): single(ConsulSpace.session.stored(lease.recordKey))
-        case .sessions: ConsulSubject.range(startingWith: ConsulSpace.session.stored([]))
-        case .service(let name): ConsulSubject.range(startingWith: ServiceInstanceKey.prefix(of: name.folded))
-        case .catalog: ConsulSubject.range(startingWith: ServiceInstanceKey.root)
-        }
-    }
-
-    /// - Parameter prefix: has a byte below 0xFF.
-    static func range(startingWith prefix: [UInt8]) -> (lower: [UInt8], upper: [UInt8]) {
-        (prefix, EtcdRange(prefix: prefix).end)
-    }
-}
-
-/// When a subject last changed, as far as one state knows.
-package struct ConsulChange: Sendable {
-    fileprivate var newest: Revision
-    /// Whether no later deletion can have left the history.
-    fileprivate var isExact: Bool
-    fileprivate let current: Revision
-    fileprivate let floor: Revision
-
-    /// Returns `X-Consul-Index`. If the last change is unknown, a caller that cannot have missed it keeps its index.
-    package func index(after known: UInt64) -> UInt64 {
-        if isExact || newest.next >= floor { return newest.consulIndex }
-        return known >= floor.rawValue ? known : current.consulIndex
-    }
+    /// Those that the catalog shows on a node.
+    case node([UInt8])
+    /// Those that were registered on a node through Consul's API.
+    case registered(on: [UInt8])
+    /// Those with a check that does not pass.
+    case troubled
+    /// One for each list of tags that a service has.
+    case distinctTags
 }
 
 extension StateMachine {
@@ -70,6 +40,28 @@ extension StateMachine {
         }
     }
 
+    /// Visits keys in order until `visit` returns false. Those with the separator after the prefix are cut behind it, and
+    /// visited once.
+    package func forEachConsulKey(
+        startingWith prefix: [UInt8], separator: [UInt8], _ budget: inout StepBudget,
+        _ visit: (SharedBytes, inout StepBudget) throws -> Bool
+    ) throws {
+        let stored = ConsulSpace.key.stored(prefix)
+        var scan = RangeScan(tree.nodes, startingWith: stored)
+        while let record = scan.next() {
+            var end = record.keyCount
+            if !separator.isEmpty, separator.count <= end - stored.count,
+                let start = try budget.firstIndex(of: separator, in: record.keyBytes[stored.count..<end])
+            {
+                end = start + separator.count
+                scan.skip(past: record.keyBytes[..<end])
+            }
+            try budget.spend(visiting: record)
+            try budget.spend(scanning: end)
+            guard try visit(SharedBytes(record.keyBytes, in: 2..<end), &budget) else { return }
+        }
+    }
+
     package func consulSession(_ id: ConsulSessionID) -> StoredConsulSession? { tree.consulSession(id) }
 
     package func consulSessions(_ budget: inout StepBudget) throws(StepBudgetExceeded) -> [StoredConsulSession] {
@@ -90,93 +82,69 @@ extension StateMachine {
         key(ofInstanceWith: part, on: node).flatMap(ServiceInstanceKey.init)
     }
 
-    /// The instances that were registered on a node through Consul's API.
-    package func consulInstances(on node: [UInt8], _ budget: inout StepBudget) throws(StepBudgetExceeded)
-        -> [RegisteredInstance]
-    {
-        try budget.spend(consulInstancesCount(on: node) * (StateLimits.stepsPerNode + StateLimits.extraStepsPerView))
-        var found: [RegisteredInstance] = []
-        for key in tree.services.instances(on: node) {
-            guard let record = tree.nodes.record(key.bytes) else { continue }
-            try budget.spend(comparing: record.body.bytes.count)
-            if let instance = registeredInstance(record) { found.append(instance) }
-        }
-        return found
-    }
-
     package func consulInstancesCount(on node: [UInt8]) -> Int { tree.services.instancesCount(on: node) }
 
-    /// Visits the instances of the services that a name stands for, or of all services. Each is a copy, so a caller
-    /// that kept them all would hold the catalog twice.
+    /// Returns the name of a node as an instance on it spells it, or `nil` if there is no such instance.
+    package func spelling(ofNode name: [UInt8]) -> [UInt8]? {
+        RangeScan(tree.services.catalog.byNode, startingWith: name.folded + [0]).current.map(\.spelledNode)
+    }
+
+    /// Returns the names of the nodes that have instances, in order.
+    package func nodesWithInstances(_ budget: inout StepBudget) throws(StepBudgetExceeded) -> [[UInt8]] {
+        var (scan, names) = (RangeScan(tree.services.catalog.byNode, startingWith: []), [[UInt8]]())
+        while let record = scan.next() {
+            try budget.spend(StateLimits.stepsPerNode)
+            names.append(record.spelledNode)
+            scan.skip(past: record.key[...record.spelledNode.count])
+        }
+        return names
+    }
+
+    /// Returns the names of the nodes with a check of their own that does not pass, in lower case. One may come twice.
+    package func troubledNodes(_ budget: inout StepBudget) throws(StepBudgetExceeded) -> [[UInt8]] {
+        try budget.spend(Int(tree.services.catalog.troubledNodes.count) * StateLimits.stepsPerNode)
+        return tree.services.catalog.troubledNodes.all.map { Array($0.key.dropFirst(2)) }
+    }
+
+    /// Visits instances. Each is a copy, so a caller that kept them all would hold the catalog twice.
+    /// - Parameter body: also gets the revision that created the instance.
     package func forEachConsulInstance(
-        of service: [UInt8]?, _ budget: inout StepBudget, _ body: (RegisteredInstance, inout StepBudget) throws -> Void
+        of selection: ConsulSelection, _ budget: inout StepBudget,
+        _ body: (RegisteredInstance, Revision, inout StepBudget) throws -> Void
     ) throws {
-        let prefixes = service.map { consulServices(named: $0).map { ServiceInstanceKey.prefix(of: $0) } }
-        for prefix in prefixes ?? [ServiceInstanceKey.root] {
-            for record in try tree.decodeNodes(startingWith: prefix, &budget, \.self) {
-                if let instance = registeredInstance(record) { try body(instance, &budget) }
+        func visit(_ record: NodeRecord?) throws {
+            guard let record else { return }
+            try budget.spend(StateLimits.stepsPerNode + record.body.bytes.count / StateLimits.comparedBytesPerStep)
+            if let instance = registeredInstance(record) {
+                try body(instance, Revision(record.createRevision), &budget)
             }
         }
-    }
-
-    // MARK: Changes
-
-    package func lastChange(of subject: ConsulSubject, _ budget: inout StepBudget) throws(StepBudgetExceeded)
-        -> ConsulChange
-    {
-        var change = ConsulChange(newest: .zero, isExact: false, current: revision, floor: historyFloor)
-        func note(_ revision: UInt64) { change.newest = max(change.newest, Revision(revision)) }
-        func note(deletion: TombstoneRecord) { note(tree.history.events.read(deletion.lastEvent) { $0.revision }) }
-        var prefixes = [subject.range.lower]
-        switch subject {
-        case .key, .session:
-            if let node = tree.nodes.record(prefixes[0]) {
-                note(node.modifyRevision)
-                if case .key = subject { change.isExact = true }
-            }
-            if let deletion = tree.tombstones.record(prefixes[0]) { note(deletion: deletion) }
-            return change
-        case .service(let name): prefixes = spellings(of: name)
-        case .catalog: prefixes += [ConsulSpace.node.stored([]), ConsulSpace.machine.stored([])]
-        case .prefix, .sessions: break
+        func visit(startingWith prefix: [UInt8]) throws {
+            var scan = RangeScan(tree.nodes, startingWith: prefix)
+            while let record = scan.next() { try visit(record) }
         }
-        for prefix in prefixes {
-            try tree.nodes.forEach(startingWith: prefix, &budget) { node, _ in
-                note(node.modifyRevision)
-                return true
-            }
-            try tree.tombstones.forEach(startingWith: prefix, &budget) { deletion, _ in
-                note(deletion: deletion)
-                return true
+        func visit(in index: OrderedIndex<OwnedRecord>, _ prefix: [UInt8] = [], onlyFirsts: Bool = false) throws {
+            var scan = RangeScan(index, startingWith: prefix)
+            while let record = scan.next() {
+                try visit(tree.nodes.record(record.target))
+                if onlyFirsts { scan.skip(past: record.prefix) }
             }
         }
-        if panicMayHaveChanged(subject) { change.newest = max(change.newest, tree.services.panicSettingRevision) }
-        return change
-    }
-
-    private func panicMayHaveChanged(_ subject: ConsulSubject) -> Bool {
-        guard tree.services.endangered.count > 0 else { return false }
-        guard case .service(let name) = subject else { return subject == .catalog }
-        return spellings(of: name).contains { panicMayHaveChanged(.children(Key($0.dropLast())), since: .zero) }
-    }
-
-    /// Reads up to `limit` events after a revision, without the first `skipped`, and returns their places among the
-    /// ranges of the subjects.
-    /// - Returns: `nil` if any subject may have changed.
-    package func consulChanges(after revision: Revision, skipped: Int, limit: Int) -> (keys: [Key], isComplete: Bool)? {
-        guard revision <= self.revision, revision.next >= historyFloor,
-            tree.services.endangered.count == 0 || tree.services.panicSettingRevision <= revision
-        else { return nil }
-        let first = min(tree.history.firstNumber(after: revision.rawValue) + UInt64(skipped), tree.history.next)
-        let end = min(first + UInt64(limit), tree.history.next)
-        let keys = (first..<end).compactMap { number in
-            tree.history.events.read(number) { event -> Key? in
-                if event.body.mayBeInstance { return Key(event.body.key.bytes.folded) }
-                guard event.body.isConsul else { return nil }
-                let isInCatalog = [.node, .machine].contains(ConsulSpace(of: event.body.bytes))
-                return isInCatalog ? Key(ServiceInstanceKey.root) : event.body.sharedKey
+        switch selection {
+        case .all: try visit(startingWith: ServiceInstanceKey.root)
+        case .service(let name):
+            for service in consulServices(named: name) {
+                try visit(startingWith: ServiceInstanceKey.prefix(of: service))
             }
+        case .node(let name): try visit(in: tree.services.catalog.byNode, name.folded + [0])
+        case .registered(let name): try visit(in: tree.services.parts, ServiceIndex.prefix(of: nil, on: name))
+        case .troubled: try visit(in: tree.services.catalog.troubled)
+        case .distinctTags: try visit(in: tree.services.catalog.byTags, onlyFirsts: true)
         }
-        return (keys, end == tree.history.next)
     }
+}
+
+extension OwnedRecord {
+    /// For a record of `CatalogIndex.byNode`.
+    fileprivate var spelledNode: [UInt8] { Array(prefix.suffix(Int(position) / 2)) }
 }

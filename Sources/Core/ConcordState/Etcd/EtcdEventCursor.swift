@@ -4,7 +4,7 @@ package import ConcordModel
 package struct EtcdEventCursor: Sendable {
     private let events: PagedQueue<RetainedEvent>
     private var numbers: Range<UInt64>
-    /// If the cursor follows one key, the numbers of its events, which take the place of `numbers`.
+    /// If the cursor follows a few keys, the numbers of their events, which take the place of `numbers`.
     private var own: ArraySlice<UInt64>?
 
     /// The caller must check `etcdEventsStart`.
@@ -13,7 +13,9 @@ package struct EtcdEventCursor: Sendable {
         events = state.tree.history.events
         let end = state.tree.history.firstNumber(after: last)
         numbers = min(state.tree.history.firstNumber(after: max(first, 1) - 1), end)..<end
-        if let range, range.isSingle { own = state.tree.eventNumbers(of: range.lower, in: numbers)?[...] }
+        guard let range else { return }
+        let (key, keys) = range.isSingle ? (range.lower, nil) : (nil, (range.lower, range.upper))
+        own = state.tree.eventNumbers(of: key, and: keys, in: numbers)?[...]
     }
 
     /// The revision of the next event; `nil` at the end.

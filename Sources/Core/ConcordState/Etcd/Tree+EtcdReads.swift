@@ -62,22 +62,22 @@ extension Tree {
             let last = node?.lastEvent ?? tombstones.record(lower)?.lastEvent ?? 0
             return try rewind(node?.keyValue, from: last, to: past, &budget).map(visit) ?? true
         }
-        let upper = Key(range.upper)
-        var (living, dead) = (nodes.seek(lower), tombstones.seek(lower))
+        let upper = range.upper
+        var living = RangeScan(nodes, from: lower, before: upper)
+        var dead = past == nil ? nil : RangeScan(tombstones, from: lower, before: upper)
         while true {
             try budget.spend(StateLimits.stepsPerEtcdKey)
-            let node = nodes.record(at: living)
-            let nodeKey = node.map { min($0.body.sharedKey, upper) } ?? upper
+            let node = living.current
             let entry: EtcdKeyValue?
-            if let past, let gone = tombstones.record(at: dead), gone.body.sharedKey < nodeKey {
-                tombstones.advance(&dead)
+            if let past, let gone = dead?.current, node.map({ gone.body.sharedKey < $0.body.sharedKey }) ?? true {
+                dead?.advance()
                 entry = try rewind(nil, from: gone.lastEvent, to: past, &budget)
             } else {
-                guard let node, nodeKey < upper else { return true }
-                nodes.advance(&living)
+                guard let node else { return true }
+                living.advance()
                 entry = try rewind(node.keyValue, from: node.lastEvent, to: past ?? .max, &budget)
             }
-            let keyBytes = past == nil ? min(nodeKey.count, upper.count) : nodeKey.count
+            let keyBytes = past == nil ? 0 : node?.keyCount ?? 0
             try budget.spendFromTurn(bytes: keyBytes + min(valueBytes, entry?.valueRange.count ?? 0))
             if let entry, !visit(entry) { return false }
         }
@@ -97,7 +97,8 @@ extension Tree {
         return first.map { history.events[$0].replacedKeyValue } ?? current
     }
 
-    /// A past count is the present one, corrected by the creations and deletions since.
+    /// A past count is the present one, corrected by the creations and deletions since, unless it is less work to look
+    /// at each key.
     private func count(_ range: EtcdRange, at past: UInt64?, _ budget: inout StepBudget) throws(StepBudgetExceeded)
         -> UInt64
     {
@@ -108,6 +109,16 @@ extension Tree {
         try budget.spend(count / Int(keysPerStep))
         guard let past else { return UInt64(count) }
         let since = history.firstNumber(after: past)..<history.next
+        let keysMax = since.count / StateLimits.eventsWorthALookup
+        if count < keysMax, count + Int(tombstones.count(from: lower, before: upper, limit: UInt64(keysMax))) < keysMax
+        {
+            count = 0
+            _ = try forEach(in: range, at: past, &budget) { _ in
+                count += 1
+                return true
+            }
+            return UInt64(count)
+        }
         try budget.spend(since.count)
         try budget.spendFromTurn(bytes: since.count * (lower.count + upper.count))
         let bounds = Key(lower)..<max(Key(lower), Key(upper))
@@ -134,7 +145,7 @@ extension EtcdRead {
         return isWithin(entry.modified, modifiedMin, modifiedMax) && isWithin(entry.created, createdMin, createdMax)
     }
 
-    /// Ties stay in key order.
+    /// Ties stay in key order. Only the entries within the limit are sure to be the right ones.
     fileprivate func sorted(_ entries: [EtcdKeyValue], _ budget: inout StepBudget) throws(StepBudgetExceeded)
         -> [EtcdKeyValue]
     {
@@ -148,8 +159,14 @@ extension EtcdRead {
             case .value: try left.hasValue(below: right, &budget)
             }
         }
-        guard let sorted = try? entries.sorted(by: { try order == .descending ? precedes($1, $0) : precedes($0, $1) })
-        else { throw StepBudgetExceeded() }
+        func isShownBefore(_ left: EtcdKeyValue, _ right: EtcdKeyValue) throws -> Bool {
+            try order == .descending ? precedes(right, left) : precedes(left, right)
+        }
+        // A lock asks for only the oldest or the newest key, and one more tells that there are others.
+        let sorted =
+            limit == 1 && entries.count > 1
+            ? try? entries.min(by: isShownBefore).map { [$0, $0] } : try? entries.sorted(by: isShownBefore)
+        guard let sorted else { throw StepBudgetExceeded() }
         return sorted
     }
 }

@@ -100,6 +100,7 @@ package struct StateImageReader: Sendable {
         guard counts.count > 1, counts.allSatisfy({ $0 == 0 }) else { throw .inconsistent("records are missing") }
         guard keysWithoutNode == 0 else { throw .inconsistent("an event whose node is missing") }
         try state.tree.checkRestored(floor: state.historyFloor.rawValue)
+        state.tree.services.catalogChanges = state.tree.rebuiltCatalogChanges
         try state.idempotency.checkRestored()
         guard state.tree.leases.countLinks() else {
             throw .inconsistent("a node or lock claim owned by a missing lease")

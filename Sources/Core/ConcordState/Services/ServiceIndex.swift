@@ -1,3 +1,4 @@
+import ConcordBytes
 import ConcordModel
 
 /// The numbers of a service's instances.
@@ -35,6 +36,10 @@ struct ServiceIndex: Sendable {
     /// Finds an instance by its Consul node and its service id or one of its checks. The key is `prefix(of:on:)` followed
     /// by the instance's key, which starts at the position.
     private(set) var parts = OrderedIndex<OwnedRecord>()
+    /// Finds a service by any spelling of its name. The key is `spellingsPrefix(of:)` followed by the name.
+    private(set) var spellings = OrderedIndex<OwnedRecord>()
+    var catalog = CatalogIndex()
+    var catalogChanges = CatalogChanges()
     /// The permanent instances of silent machines that are confirmed as gone. The key is the start of the silence,
     /// followed by the instance's key.
     private var gone = OrderedIndex<OwnedRecord>()
@@ -75,12 +80,10 @@ struct ServiceIndex: Sendable {
             for part in [.service(id: origin.serviceID)]
                 + health.checks.map({ ConsulPart.check(Array($0.definition.name.utf8)) })
             {
-                let prefix = ServiceIndex.prefix(of: part, on: origin.node)
-                let record = OwnedRecord(key: prefix + body.key.bytes, position: UInt64(prefix.count))
-                parts.remove(record.key)
-                if step > 0 { parts.insert(record) }
+                parts.count(ServiceIndex.prefix(of: part, on: origin.node), body.key.bytes, by: step)
             }
         }
+        catalog.count(body, summary, origin: health?.origin, by: step)
         if let since = health?.silentSince, health?.isGone == true, !body.hasLease {
             let key = UInt64.recordKey(since) + body.key.bytes
             gone.remove(key)
@@ -105,6 +108,9 @@ struct ServiceIndex: Sendable {
         var tally = tallies.remove(service) ?? ServiceTally(key: service)
         if tally.mayPanic { endangered.remove(service) }
         tally.registered += step
+        if tally.registered == (step > 0 ? 1 : 0) {
+            spellings.count(ServiceIndex.spellingsPrefix(of: tally.name), tally.name, by: step)
+        }
         if summary.isDraining {
             drainingCount += step
         } else {
@@ -117,6 +123,11 @@ struct ServiceIndex: Sendable {
         guard tally.registered > 0 else { return }
         tallies.insert(tally)
         if tally.mayPanic { endangered.insert(tally) }
+    }
+
+    /// This is the same for names that differ only in case, or in dots for hyphens.
+    static func spellingsPrefix(of name: [UInt8]) -> [UInt8] {
+        name.map { $0 == UInt8(ascii: ".") ? UInt8(ascii: "-") : $0.asciiLowercased } + [Key.separator]
     }
 
     var oldestGone: Key? { gone.record(at: gone.start).map { Key(Array($0.key.dropFirst(8))) } }

@@ -20,8 +20,16 @@ extension StateMachine {
             "each charge is for something that exists": chargesWithoutThings.allSatisfy(\.pool.isReserve),
             "no session outlives its machine's lease": machines.allSatisfy(hasNoOrphans),
             "the instances of an absent machine are silent": machines.allSatisfy(isSilentIfAbsent),
+            "the catalog's changes follow the history": catalogChangesFollowHistory,
         ]
         return invariants.broken
+    }
+
+    private var catalogChangesFollowHistory: Bool {
+        let kept = tree.services.catalogChanges.records.all.filter { $0.position >= tree.history.floor }
+        return kept.elementsEqual(tree.rebuiltCatalogChanges.records.all) {
+            $0.key == $1.key && $0.position == $1.position
+        }
     }
 
     private func isBound(_ time: UInt64, of queue: OrderedIndex<ExpiryRecord>) -> Bool {

@@ -182,6 +182,12 @@ struct NodeRecord: IndexedRecord {
     @inline(__always) var keyBytes: [UInt8] { body.bytes }
     @inline(__always) var keyCount: Int { body.keyCount }
 
+    /// Returns the position of the key's first separator from `start` on.
+    @inline(__always) func firstSeparator(from start: Int) -> Int? {
+        let position = body.bytes.skip(start..<keyCount) { $0 != Key.separator }
+        return position < keyCount ? position : nil
+    }
+
     /// The bytes this node counts towards `stateBytesMax`.
     var countedBytes: UInt64 { UInt64(body.bytes.count) + StateLimits.nodeBytes }
 }

@@ -87,7 +87,7 @@ private struct ListingScan {
     private let upper: [UInt8]
     /// Keys before this one were on earlier pages.
     private let from: [UInt8]
-    private var living: OrderedIndex<NodeRecord>.Cursor
+    private var living: RangeScan<NodeRecord>
     /// Keys that existed at `revision` and were deleted later, from the directories scanned so far.
     private var deletedKeys = KeyHeap()
     /// The next directory to scan in a subtree listing.
@@ -104,7 +104,7 @@ private struct ListingScan {
         // Appending a zero byte gives the smallest key greater than `after`.
         let behind = query.after.map { $0.bytes + [0] } ?? []
         from = ByteOrder.compare(behind, behind.count, lower, lower.count) > 0 ? behind : lower
-        living = tree.nodes.seek(from)
+        living = RangeScan(tree.nodes, from: from, before: upper)
         guard isPast else { return }
         try addDeleted(of: query.key.bytes, query.key.bytes.count, &budget)
         guard scope == .subtree else { return }
@@ -126,7 +126,7 @@ private struct ListingScan {
             let record = try nextLiving(&budget)
             if isPast { try addDeletedFromDirectories(before: record, &budget) }
             if let record, !isDeletedNext(before: record) {
-                tree.nodes.advance(&living)
+                living.advance()
                 guard isPast else {
                     try budget.spend(StateLimits.stepsPerNode)
                     return tree.currentVersion(record)
@@ -155,23 +155,10 @@ private struct ListingScan {
 
     /// Returns the next live node in scope. A child listing skips each child's subtree.
     private mutating func nextLiving(_ budget: inout StepBudget) throws(StepBudgetExceeded) -> NodeRecord? {
-        while let record = tree.nodes.record(at: living) {
-            if ByteOrder.compare(record.keyBytes, record.keyCount, upper, upper.count) >= 0 { return nil }
-            guard scope == .children, let slash = separator(in: record) else { return record }
+        while let record = living.current {
+            guard scope == .children, let slash = record.firstSeparator(from: lower.count) else { return record }
             try budget.spend(StateLimits.stepsPerNode)
-            var behind = Array(record.keyBytes[...slash])
-            behind[slash] = Key.separator + 1
-            living = tree.nodes.seek(behind)
-        }
-        return nil
-    }
-
-    /// Returns the position of the first separator after the listed prefix; `nil` for a direct child.
-    private func separator(in record: NodeRecord) -> Int? {
-        var position = lower.count
-        while position < record.keyCount {
-            if record.keyBytes[position] == Key.separator { return position }
-            position += 1
+            living.skip(past: record.keyBytes[...slash])
         }
         return nil
     }

@@ -58,18 +58,38 @@ extension Tree {
         return page
     }
 
-    /// Returns the numbers of a key's events among `numbers`, oldest first, by following their links back from the newest.
-    /// - Returns: `nil` if a scan is the better way, because the range is short or the key has changed very often.
-    func eventNumbers(of key: [UInt8], in numbers: Range<UInt64>) -> [UInt64]? {
-        guard numbers.count > StateLimits.eventsWorthALookup else { return nil }
-        var found: [UInt64] = []
-        var number = nodes.record(key)?.lastEvent ?? tombstones.record(key)?.lastEvent ?? 0
-        for _ in 0..<StateMachine.scannedEventsMax {
-            guard number >= numbers.lowerBound, history.events.contains(number) else { return found.reversed() }
-            if number < numbers.upperBound { found.append(number) }
-            number = history.events.read(number) { $0.previousOfKey }
+    /// Returns the numbers of some keys' events among `numbers`, oldest first, by following the links of each key back from
+    /// its newest event.
+    /// - Parameter range: further keys.
+    /// - Returns: `nil` if a scan is the better way, because there are few numbers, many keys or many such events.
+    func eventNumbers(of key: [UInt8]?, and range: (lower: [UInt8], upper: [UInt8])?, in numbers: Range<UInt64>)
+        -> [UInt64]?
+    {
+        guard numbers.count > (range == nil ? StateLimits.eventsWorthALookup : StateLimits.eventsWorthARange) else {
+            return nil
         }
-        return nil
+        var found: [UInt64] = []
+        var stepsLeft =
+            range == nil ? StateMachine.scannedEventsMax : min(numbers.count / 2, StateMachine.scannedEventsMax)
+        func follow(_ newest: UInt64) -> Bool {
+            var number = newest
+            while stepsLeft > 0 {
+                stepsLeft -= 1
+                guard number >= numbers.lowerBound, history.events.contains(number) else { return true }
+                if number < numbers.upperBound { found.append(number) }
+                number = history.events.read(number) { $0.previousOfKey }
+            }
+            return false
+        }
+        if let key, !follow(nodes.record(key)?.lastEvent ?? tombstones.record(key)?.lastEvent ?? 0) { return nil }
+        if let (lower, upper) = range {
+            var living = RangeScan(nodes, from: lower, before: upper)
+            var dead = RangeScan(tombstones, from: lower, before: upper)
+            while let newest = living.next()?.lastEvent ?? dead.next()?.lastEvent {
+                guard follow(newest) else { return nil }
+            }
+        }
+        return found.sorted()
     }
 
     /// Returns the number of a key's last event at or before `revision`.

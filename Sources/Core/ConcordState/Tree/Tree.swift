@@ -104,9 +104,8 @@ extension Tree {
         if hasQuotas { quotas.count(nil, becoming: body, change) }
         bodyBytesMax = max(bodyBytesMax, body.bytes.count)
         if body.isEtcd { etcdKeysCount += 1 } else if !isCounted, !body.isConsul { uncountedNodes += 1 }
-        if body.isConsul { countHidden(body, by: 1) }
         nodes.insert(record)
-        if body.mayBeInstance { services.replace(nil, with: body) }
+        if body.mayBeInstance || body.isConsul { follow(nil, becoming: body, change) }
         if body.hasAttributes { noteACL(of: body) }
         if attributes?.lifetime != nil { updateDeadline(of: key, change) }
         if isCounted, membership?.before.childrenCount == 0 { updateDeadline(ofParentOf: key, change) }
@@ -139,11 +138,7 @@ extension Tree {
         let old = nodes[location]
         if old.body.hasLease || body.hasLease { leases.moveNode(old.body, to: body.lease, revision: change.revision) }
         let version = overwrite(location, with: body, change)
-        if body.isConsul {
-            countHidden(old.body, by: -1)
-            countHidden(body, by: 1)
-        }
-        if old.body.mayBeInstance { services.replace(old.body, with: body) }
+        if body.mayBeInstance || body.isConsul { follow(old.body, becoming: body, change) }
         if body.hasAttributes { noteACL(of: body) }
         if old.body.hasAttributes || attributes != nil, NodeAttributes(of: old).restartsCountdown(becoming: attributes)
         {
@@ -205,9 +200,10 @@ extension Tree {
             deadlines.remove(key)
             noteDeletion(of: old.body, number: number, isRetained: true)
         }
-        if old.body.mayBeInstance { services.replace(old.body, with: nil) }
-        if old.body.isConsul { countHidden(old.body, by: -1) }
-        if old.body.mayBeInstance || old.body.isConsul { charges.release(hiddenNode: key) }
+        if old.body.mayBeInstance || old.body.isConsul {
+            follow(old.body, becoming: nil, change)
+            charges.release(hiddenNode: key)
+        }
         if old.isCounted, membership?.before.childrenCount == 1 { updateDeadline(ofParentOf: key, change) }
 
         let event = RetainedEvent(

@@ -1,4 +1,4 @@
-import ConcordBytes
+package import ConcordBytes
 package import ConcordModel
 
 // Reads and changes for ZooKeeper clients. They need both Concord's right on the path and the permission in the ACL.
@@ -122,7 +122,7 @@ extension StateMachine {
     /// Returns a node without any check, for decisions that reveal nothing to a client.
     package func znode(_ key: Key) -> ZNode? { tree.znode(key) }
 
-    package func forEachChildName(of key: Key, _ body: (ArraySlice<UInt8>) -> Void) {
+    package func forEachChildName(of key: Key, _ body: (SharedBytes) -> Void) {
         tree.forEachChildName(of: key, body)
     }
 

@@ -1,3 +1,4 @@
+import ConcordBytes
 import ConcordModel
 
 // The tree as ZooKeeper clients see it. Two things are added: the root has a value and attributes, and the nodes that
@@ -81,20 +82,17 @@ extension Tree {
         return base + childCounters(of: record).createdCount
     }
 
-    func forEachChildName(of key: Key, _ body: (ArraySlice<UInt8>) -> Void) {
-        if key.isRoot, showsBuiltInNodes { body(Tree.builtInKey.name) }
-        if key == Tree.builtInKey, showsBuiltInNodes { for child in Tree.builtInChildren { body(child.name) } }
-        let prefix = key.bytes + [Key.separator]
-        var cursor = nodes.seek(prefix)
-        while let record = nodes.record(at: cursor), record.keyCount >= prefix.count,
-            record.keyBytes.starts(with: prefix)
-        {
-            let name = record.keyBytes[prefix.count..<record.keyCount]
-            if let slash = name.firstIndex(of: Key.separator) {
-                cursor = nodes.seek(record.keyBytes[..<slash] + [Key.separator + 1])
-            } else {
-                if record.isCounted { body(name) }
-                nodes.advance(&cursor)
+    func forEachChildName(of key: Key, _ body: (SharedBytes) -> Void) {
+        if showsBuiltInNodes {
+            let builtIn = key.isRoot ? [Tree.builtInKey] : key == Tree.builtInKey ? Tree.builtInChildren : []
+            for child in builtIn { body(SharedBytes(Array(child.name))) }
+        }
+        var scan = RangeScan(nodes, startingWith: key.bytes + [Key.separator])
+        while let record = scan.next() {
+            if let slash = record.firstSeparator(from: key.count + 1) {
+                scan.skip(past: record.keyBytes[...slash])
+            } else if record.isCounted {
+                body(SharedBytes(record.keyBytes, in: key.count + 1..<record.keyCount))
             }
         }
     }

@@ -76,7 +76,8 @@ public import ConcordBytes
                 depth -= 1
                 position += 1
             case UInt8(ascii: ","), UInt8(ascii: ":"): position += 1
-            default: try skipScalar()
+            case UInt8(ascii: "\""), nil: _ = try rawString()
+            default: position = bytes.skip(position + 1..<bytes.count) { $0 > 0x2C && $0 | 0x20 != 0x7D }
             }
         } while depth > 0
         return start..<position
@@ -89,14 +90,19 @@ public import ConcordBytes
         guard take("\"") else { throw unexpected }
         var start = position
         guard try skipToEscape() else { return Array(bytes[start..<position - 1]) }
-        var text: [UInt8] = []
+        var text = ByteWriter()
         repeat {
-            text += bytes[start..<position - 1]
-            text += try escape().utf8
+            let run = start..<position - 1
+            let scalar = try escape()
+            text.write(atMost: run.count + 1) {
+                $0.writeRaw(bytes, in: run)
+                if scalar.isASCII { $0.write(UInt8(truncatingIfNeeded: scalar.value)) }
+            }
+            if !scalar.isASCII { text.bytes += scalar.utf8 }
             start = position
         } while try skipToEscape()
-        text += bytes[start..<position - 1]
-        return text
+        text.writeRaw(bytes, in: start..<position - 1)
+        return text.bytes
     }
 
     /// Checks a string, and returns where its contents are: without the quotation marks, but still escaped.

@@ -1,5 +1,11 @@
+/// SHA-256 of bytes that come piece by piece.
+package protocol StreamDigest: Sendable {
+    mutating func update(_ bytes: ArraySlice<UInt8>)
+    func finish() -> [UInt8]
+}
+
 /// SHA-256 (FIPS 180-4). The pure modules and the client library cannot call libcrypto.
-package struct SHA256: Sendable {
+package struct SHA256: StreamDigest {
     private var hash = SHA256.initialHash
     /// The bytes after the last whole block.
     private var rest: [UInt8] = []

@@ -1,12 +1,6 @@
 package import ConcordBytes
 import ConcordText
 
-#if os(Linux)
-    import FoundationEssentials
-#else
-    import Foundation
-#endif
-
 // Writes JSON directly into the reply buffer, for the few documents on the hot path. The tests check the output against
 // Foundation's decoder.
 
@@ -28,46 +22,16 @@ extension ByteWriter {
         return true
     }
 
-    /// Writes valid UTF-8 as a JSON string, escaping only quotation marks, backslashes and control characters (RFC 8259
-    /// §7).
     private mutating func writeValidJSONString(_ text: [UInt8], in range: Range<Int>) {
         write(UInt8(ascii: "\""))
-        var runStart = range.lowerBound
-        var index = text.firstUnquotable(in: range)
-        while index < range.upperBound {
-            if text[index] >= 0x80 {
-                index = text.skip(index..<range.upperBound) { $0 >= 0x80 }
-            } else {
-                writeRaw(text, in: runStart..<index)
-                writeEscape(text[index])
-                index += 1
-                runStart = index
-            }
-            index = text.firstUnquotable(in: index..<range.upperBound)
-        }
-        writeRaw(text, in: runStart..<range.upperBound)
+        writeJSONEscaped(text, in: range)
         write(UInt8(ascii: "\""))
-    }
-
-    private mutating func writeEscape(_ byte: UInt8) {
-        switch byte {
-        case UInt8(ascii: "\""): writeRaw("\\\"")
-        case UInt8(ascii: "\\"): writeRaw("\\\\")
-        case 0x08: writeRaw("\\b")
-        case 0x09: writeRaw("\\t")
-        case 0x0A: writeRaw("\\n")
-        case 0x0C: writeRaw("\\f")
-        case 0x0D: writeRaw("\\r")
-        default:
-            writeRaw("\\u00")
-            writeHexadecimal(byte)
-        }
     }
 
     /// Writes `text` as a JSON string, substituting replacement characters for invalid UTF-8.
     package mutating func writeJSONStringLossy(_ text: [UInt8]) { writeJSONStringLossy(text, in: 0..<text.count) }
 
-    mutating func writeJSONStringLossy(_ text: [UInt8], in range: Range<Int>) {
+    package mutating func writeJSONStringLossy(_ text: [UInt8], in range: Range<Int>) {
         guard !writeJSONString(text, in: range) else { return }
         let repaired = [UInt8](String(decoding: text[range], as: UTF8.self).utf8)
         writeValidJSONString(repaired, in: 0..<repaired.count)
@@ -84,8 +48,9 @@ extension ByteWriter {
         write(atMost: 8) { $0.writeRaw("\"value\":") }
         if !writeJSONString(value.storage, in: value.range) {
             bytes.removeLast(bytes.count - start)
+            expect(value.range.count / 3 * 4 + ReservedBytes.nodeMembersBytesMax)
             writeRaw("\"value_base64\":\"")
-            writeRaw([UInt8](Data(value.storage[value.range]).base64EncodedData()))
+            writeBase64(value.storage[value.range])
             write(UInt8(ascii: "\""))
         }
     }

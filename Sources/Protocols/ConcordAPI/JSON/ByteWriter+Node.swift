@@ -71,7 +71,7 @@ extension ByteWriter {
 }
 
 extension ReservedBytes {
-    fileprivate static var nodeMembersBytesMax: Int { 160 + 6 * digitsMax }
+    static var nodeMembersBytesMax: Int { 160 + 6 * digitsMax }
 
     @inline(__always) fileprivate mutating func writeMembers(of node: Node) {
         switch node.kind {

@@ -1,3 +1,5 @@
+import ConcordBytes
+
 #if os(Linux)
     import FoundationEssentials
 #else
@@ -6,7 +8,12 @@
 
 /// Base64 with padding (RFC 4648 §4).
 package enum Base64 {
-    package static func encode(_ bytes: some Sequence<UInt8>) -> [UInt8] { [UInt8](Data(bytes).base64EncodedData()) }
+    package static func encode(_ bytes: some Sequence<UInt8>) -> [UInt8] {
+        var writer = ByteWriter()
+        writer.writeBase64(ArraySlice(bytes))
+        return writer.bytes
+    }
+
     package static func decode(_ text: [UInt8]) -> [UInt8]? { Data(base64Encoded: Data(text)).map { [UInt8]($0) } }
 }
 

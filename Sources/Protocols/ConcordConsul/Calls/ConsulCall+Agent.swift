@@ -43,15 +43,15 @@ extension ConsulCall {
             afterBarrier { [self] state throws(ConsulReply) in
                 try require(nil, in: state)
                 let catalog = Catalog(state, datacenter: settings.datacenter)
-                let kept = catalog.hasNode(name) ? StepBudget.without { try catalog.node(name, &$0) } : nil
+                let kept = catalog.hasNode(name) ? StepBudget.without { try catalog.node(name, &$0).address } : nil
                 try registerInCatalog(fields, name, keeping: kept)
             }
         }
     }
 
-    private func registerInCatalog(_ fields: Fields, _ name: [UInt8], keeping node: CatalogNode?) throws(ConsulReply) {
+    private func registerInCatalog(_ fields: Fields, _ name: [UInt8], keeping address: [UInt8]?) throws(ConsulReply) {
         let work: @Sendable () throws(ConsulReply) -> ConsulRegistration = { () throws(ConsulReply) in
-            try RegistrationReader.catalog(fields, node: name, keeping: node)
+            try RegistrationReader.catalog(fields, node: name, keeping: address)
         }
         try compute(isLarge: request.body.count > ConsulCallLimits.inlineBodyBytes, work) { [self] registration in
             let missing = ConsulReply(
@@ -127,27 +127,29 @@ extension ConsulCall {
         let (node, id, datacenter) = (Array(node.utf8), name, settings.datacenter)
         let filter = try Filter(
             list == .service ? nil : target["filter"],
-            example: list == .checks ? CatalogService.example.checks[0].json : CatalogService.example.agentJSON)
+            example: list == .checks ? CatalogCheck.example : CatalogService.examples.agent)
         afterBarrier { [self] state throws(ConsulReply) in
             let service = state.consulInstance(with: .service(id: id), on: node)?.service
             try require(list == .service ? service.map(Right.init(toRead:)) : Right(.services, .read), in: state)
             let render: Rendering = { state, budget in
                 var catalog = Catalog(state, datacenter: datacenter)
-                let services = try catalog.services(on: node, &budget)
+                let services = try catalog.services(.registered(on: node), &budget)
                 switch list {
                 case .service:
-                    guard let json = services.first(where: { $0.id == id })?.agentJSON else {
+                    guard let found = services.first(where: { $0.id == id }) else {
                         return ConsulReply(404, "unknown service ID: \(id.text)")
                     }
-                    return ConsulReply(hashing: json)
+                    return ConsulReply(hashing: found.writeForAgent)
                 case .services:
-                    return try filter.reply(
-                        services, as: \.agentJSON, named: { $0.id }, bytesMax: catalog.bytesLeft, &budget)
+                    return try filter.reply(services, named: { $0.id }, bytesMax: catalog.bytesLeft, &budget) {
+                        $0.writeForAgent(into: &$1)
+                    }
                 case .checks:
                     let own = try catalog.node(node, &budget).checks.filter { $0.id.text != CatalogCheck.serfID }
-                    return try filter.reply(
-                        own + services.flatMap(\.checks), as: \.json, named: { $0.id }, bytesMax: catalog.bytesLeft,
-                        &budget)
+                    let checks = own + services.flatMap(\.checks)
+                    return try filter.reply(checks, named: { $0.id }, bytesMax: catalog.bytesLeft, &budget) {
+                        $0.write(into: &$1)
+                    }
                 }
             }
             guard knownHash != nil, let service else { return try respond(from: state, render) }
@@ -189,12 +191,13 @@ extension ConsulCall {
             "Server": .bool(false), "Version": GoJSON(ConsulSettings.version),
         ]
         let member = GossipMember(name: node, host: callerAddress, tags: ["id": id, "role": "node"])
+        let own = machine.flatMap { state.machine(named: $0.claim.name) }
         // Nomad looks here for a service mesh.
         let mesh: GoJSON = ["ConnectEnabled": .bool(false), "GRPCPort": -1, "GRPCTLSPort": -1]
         return [
             "Config": configuration, "DebugConfig": configuration.adding(mesh), "Coord": .null,
             "Member": member.json(in: settings.datacenter), "Stats": [:],
-            "Meta": CatalogNode.meta(of: machine.flatMap { state.machine(named: $0.claim.name) }?.machine),
+            "Meta": GoJSON(stored: CatalogNode.meta(of: own?.machine).bytes),
         ]
     }
 
@@ -206,9 +209,9 @@ extension ConsulCall {
         withOwnState { [self] state throws(ConsulReply) in
             try respond(from: state, isRead: false) { state, budget in
                 let machines = try state.machines(&budget)
-                try budget.spend(machines.count * ConsulCallLimits.stepsPerRecord)
+                try budget.spend(machines.count * ConsulCallLimits.stepsPerMember)
                 let all = state.members.members.map(GossipMember.init) + machines.map(GossipMember.init)
-                return try filter.reply(all, as: { $0.json(in: datacenter) }, &budget)
+                return try filter.reply(all, &budget) { $0.json(in: datacenter).write(into: &$1) }
             }
         }
     }

@@ -17,7 +17,7 @@ extension ConsulCall {
             try require(service.map(Right.init(toRead:)), in: state)
             try respond(from: state) { state, budget in
                 var catalog = Catalog(state, datacenter: datacenter)
-                let services = try catalog.services(on: node, &budget).filter {
+                let services = try catalog.services(.registered(on: node), &budget).filter {
                     (byID ? $0.id : $0.name) == name
                 }
                 guard let worst = services.map(\.status).max() else {
@@ -25,15 +25,15 @@ extension ConsulCall {
                     return wantsText || byID ? ConsulReply(404, text) : ConsulReply(.array([]), status: 404)
                 }
                 let code = worst == .passing ? 200 : worst == .warning ? 429 : 503
-                func document(_ service: CatalogService) -> GoJSON {
-                    [
-                        "AggregatedStatus": GoJSON(service.status.consulName), "Service": service.agentJSON,
-                        "Checks": .array(service.checks.map(\.json)),
-                    ]
-                }
                 if wantsText { return ConsulReply(code, worst.consulName) }
-                if byID { return ConsulReply(document(services[0]), status: code) }
-                return try Filter.none.reply(services, as: document, status: code, bytesMax: catalog.bytesLeft, &budget)
+                guard byID else {
+                    return try Filter.none.reply(services, status: code, bytesMax: catalog.bytesLeft, &budget) {
+                        $0.writeAgentHealth(into: &$1)
+                    }
+                }
+                var writer = ByteWriter()
+                services[0].writeAgentHealth(into: &writer)
+                return ConsulReply(json: writer.bytes, status: code)
             }
         }
     }
@@ -44,5 +44,16 @@ extension ConsulCall {
             "Memory": .null, "CPU": .null, "Host": ["hostname": GoJSON(node), "os": "linux"], "Disk": .null,
             "CollectionTime": GoJSON(gateway.wallMilliseconds * 1_000_000), "Errors": .null,
         ]
+    }
+}
+
+extension CatalogService {
+    fileprivate func writeAgentHealth(into writer: inout ByteWriter) {
+        writer.write(#"{"AggregatedStatus":"#, string: Array(status.consulName.utf8))
+        writer.writeRaw(#","Service":"#)
+        writeForAgent(into: &writer)
+        writer.writeRaw(#","Checks":"#)
+        writer.writeList(checks) { $1.write(into: &$0) }
+        writer.writeRaw("}")
     }
 }

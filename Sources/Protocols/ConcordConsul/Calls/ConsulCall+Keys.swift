@@ -125,21 +125,14 @@ extension StateMachine {
 
     /// Keys are cut after the first separator that follows the prefix.
     fileprivate func listKeys(_ prefix: [UInt8], separator: [UInt8], _ budget: inout StepBudget) throws -> ConsulReply {
-        var (writer, last) = (ByteWriter(), ArraySlice<UInt8>?.none)
+        var writer = ByteWriter()
         writer.write(UInt8(ascii: "["))
-        try forEachConsulEntry(startingWith: prefix, &budget) { entry, budget in
-            let rest = entry.key.dropFirst(prefix.count)
-            let mayBeCut = !separator.isEmpty && separator.count <= rest.count
-            let start = mayBeCut ? try budget.firstIndex(of: separator, in: rest) : nil
-            let key = entry.key[..<(start.map { $0 + separator.count } ?? entry.key.endIndex)]
-            try budget.spend(scanning: key.count)
-            guard key != last else { return true }
-            if last != nil { writer.write(UInt8(ascii: ",")) }
-            last = key
-            writer.writeJSONStringLossy(Array(key))
+        try forEachConsulKey(startingWith: prefix, separator: separator, &budget) { key, _ in
+            if writer.count > 1 { writer.write(UInt8(ascii: ",")) }
+            writer.writeJSONStringLossy(key.storage, in: key.range)
             return writer.makeRoomInReply()
         }
         writer.write(UInt8(ascii: "]"))
-        return last == nil && !prefix.isEmpty ? ConsulReply(404) : ConsulReply(list: writer)
+        return writer.count == 2 && !prefix.isEmpty ? ConsulReply(404) : ConsulReply(list: writer)
     }
 }

@@ -75,11 +75,11 @@ extension ConsulCall {
     func listSessions(on node: [UInt8]?) {
         read(
             IndexedRead(subject: .sessions, right: Right(.leases, .read)) { [node = node?.folded] state, budget in
-                let listed = try state.consulSessions(&budget).compactMap { session -> GoJSON? in
+                let listed = try state.consulSessions(&budget).compactMap { session -> [UInt8]? in
                     let json = try session.json(&budget)
-                    return node == nil || json["Node"].string?.folded == node ? .packed(json.encoded) : nil
+                    return node == nil || json["Node"].string?.folded == node ? json.encoded : nil
                 }
-                return try Filter.none.reply(listed, as: \.self, &budget)
+                return try Filter.none.reply(listed, &budget) { $1.writeRaw($0) }
             })
     }
 }

@@ -122,7 +122,7 @@ extension ConsulEntry {
         writer.writeDecimal(flags)
         writer.writeRaw(value.isEmpty ? #","Value":null"# : #","Value":""#)
         if !value.isEmpty {
-            writer.writeRaw(Base64.encode(value))
+            writer.writeBase64(value)
             writer.write(UInt8(ascii: "\""))
         }
         if let session { writer.bytes += #","Session":"\#(session.text)""#.utf8 }

@@ -7,15 +7,15 @@ import ConcordText
 /// The instances, nodes and members of one state, as Consul's catalog has them.
 package struct Catalog {
     private let state: StateMachine
-    private let datacenter: String
+    private let datacenter: [UInt8]
     /// The nodes that were read so far, by their names in lower case.
-    private var known: [[UInt8]: CatalogNode] = [:]
+    private var known: [Key: CatalogNode] = [:]
     /// The memory that the instances which were read so far leave for a reply.
     private(set) var bytesLeft = ConsulCallLimits.catalogReadBytesMax
 
     package init(_ state: StateMachine, datacenter: String) {
         self.state = state
-        self.datacenter = datacenter
+        self.datacenter = Array(datacenter.utf8)
     }
 
     // MARK: Nodes
@@ -30,78 +30,101 @@ package struct Catalog {
     func mayHaveNode(_ name: [UInt8]) -> Bool { hasNode(name) || AddressLiteral.addressBytes(name.text) != nil }
 
     private func member(named name: [UInt8]) -> ClusterMember? {
-        state.members.members.first { Array($0.name.utf8).folded == name.folded }
+        state.members.members.first { $0.name.utf8.elementsEqual(name) { $0.asciiLowercased == $1.asciiLowercased } }
     }
 
     func node(_ name: [UInt8], _ budget: inout StepBudget) throws -> CatalogNode {
-        try budget.spend(ConsulCallLimits.stepsPerRecord + name.count)
-        let (stored, member) = (state.consulNode(name), member(named: name))
-        var node = member.map(node(of:)) ?? CatalogNode(agentAt: name, datacenter: datacenter)
-        let machine = state.machine(named: name)
-        if let machine {
-            try budget.spend(parsing: machine.machine.metadata.count)
-            node = CatalogNode(machine, datacenter: datacenter)
+        try node(name, stored: state.consulNode(name), &budget)
+    }
+
+    private func node(_ name: [UInt8], stored: ConsulNode?, _ budget: inout StepBudget) throws -> CatalogNode {
+        let (machine, member) = (state.machine(named: name), member(named: name))
+        try budget.spend(ConsulCallLimits.stepsPerRecord)
+        try budget.spend(scanning: name.count + (machine?.machine.metadata.count ?? 0) + (stored?.document?.count ?? 0))
+        let node =
+            machine.map { CatalogNode($0, datacenter: datacenter) }
+            ?? member.map { CatalogNode($0, datacenter: datacenter) }
+            ?? CatalogNode(agentAt: name, datacenter: datacenter)
+        if let stored {
+            node.adopt(stored, hasAgent: member != nil || machine != nil, isAgentPresent: machine?.isPresent == true)
         }
-        guard let stored else { return node }
-        let stated = node
-        try node.adopt(stored, hasAgent: member != nil || machine != nil, &budget)
-        if machine?.isPresent == true { node.prefer(agentsWord: stated) }
         return node
     }
 
-    private func node(of member: ClusterMember) -> CatalogNode {
-        var node = CatalogNode(agentAt: Array(member.hostAndPort.host.utf8), datacenter: datacenter)
-        node.name = Array(member.name.utf8)
-        node.id = Array(member.id.uuid.utf8)
-        return node
+    /// Returns the node if the list of all nodes has it.
+    func listedNode(_ name: [UInt8], _ budget: inout StepBudget) throws -> CatalogNode? {
+        if let stored = state.consulNode(name) { return try node(stored.name, stored: stored, &budget) }
+        let spelled = state.spelling(ofNode: name) ?? (hasNode(name) ? name : nil)
+        return try spelled.map { try node($0, stored: nil, &budget) }
     }
 
     /// All nodes, in the order of their names.
-    func nodes(of services: [CatalogService], _ budget: inout StepBudget) throws -> [CatalogNode] {
-        let names = try state.consulNodes(&budget).map(\.name) + state.machines(&budget).map(\.machine.name)
-        let all = try names.map { try node($0, &budget) } + services.map(\.node)
+    func nodes(_ budget: inout StepBudget) throws -> [CatalogNode] {
+        let stored = try state.consulNodes(&budget)
+        var all = try stored.map { try node($0.name, stored: $0, &budget) }
+        var seen = Set(stored.map(\.name))
+        let others =
+            try state.machines(&budget).map(\.machine.name) + state.members.members.map { Array($0.name.utf8) }
+            + state.nodesWithInstances(&budget)
+        for name in others where seen.insert(name.folded).inserted { all.append(try node(name, stored: nil, &budget)) }
+        return try budget.sorted(all, by: \.name.folded)
+    }
+
+    /// The nodes with a check of their own that does not pass.
+    func troubledNodes(_ budget: inout StepBudget) throws -> [CatalogNode] {
         var seen: Set<[UInt8]> = []
-        return try budget.sorted(all.filter { seen.insert($0.name.folded).inserted }, by: \.name.folded)
+        return try state.troubledNodes(&budget).filter { seen.insert($0).inserted }.map { try node($0, &budget) }
     }
 
     // MARK: Services
 
-    /// The instances of one service or of all, which include the members.
-    mutating func services(named name: [UInt8]?, _ budget: inout StepBudget) throws -> [CatalogService] {
-        let name = name?.escaping("/")
-        let listsMembers = name.map { state.consulServices(named: $0).contains(ConsulLimits.memberService) } ?? true
-        let members = listsMembers ? state.members.members : []
-        var all = members.map {
-            CatalogService(named: ConsulLimits.memberService, port: $0.hostAndPort.port, on: node(of: $0))
+    /// Some instances and the members among them, in the order of their nodes and ids.
+    mutating func services(_ selection: ConsulSelection, _ budget: inout StepBudget) throws -> [CatalogService] {
+        var all = members(in: selection).map {
+            CatalogService(
+                named: ConsulLimits.memberService, port: $0.hostAndPort.port,
+                on: CatalogNode($0, datacenter: datacenter))
         }
-        try state.forEachConsulInstance(of: name, &budget) { if let found = try service($0, &$1) { all.append(found) } }
+        try state.forEachConsulInstance(of: selection, &budget) { registered, created, budget in
+            if let found = try service(registered, created: created, &budget) { all.append(found) }
+        }
+        // These keep the order of the bytes of their ids.
+        if case .registered = selection { return all }
         return try all.sortedByNode(\.node.name, \.id, &budget)
     }
 
-    /// The instances that were registered on a node through Consul's API.
-    mutating func services(on node: [UInt8], _ budget: inout StepBudget) throws -> [CatalogService] {
-        let copies = try state.consulInstances(on: node, &budget)
-        // These exist all at once, beside what is made of them.
-        bytesLeft -= copies.reduce(0) { $0 + $1.instance.document.count + $1.instance.encodedHealth.count }
-        return try copies.compactMap { try service($0, &budget) }
+    private func members(in selection: ConsulSelection) -> [ClusterMember] {
+        switch selection {
+        case .all, .distinctTags: state.members.members
+        case .service(let name):
+            name.folded == ConsulLimits.memberService
+                && state.consulServices(named: name).contains(ConsulLimits.memberService) ? state.members.members : []
+        case .node(let name): member(named: name).map { [$0] } ?? []
+        case .registered, .troubled: []
+        }
     }
 
-    private mutating func service(_ registered: RegisteredInstance, _ budget: inout StepBudget) throws
-        -> CatalogService?
+    private mutating func service(_ registered: RegisteredInstance, created: Revision, _ budget: inout StepBudget)
+        throws -> CatalogService?
     {
-        bytesLeft -= registered.instance.document.count + registered.instance.encodedHealth.count
+        let bytes = registered.instance.document.count + registered.instance.encodedHealth.count
+        bytesLeft -= bytes
         guard bytesLeft >= 0 else { throw ConsulReply.replyTooLarge }
-        let key = ServiceInstanceKey(service: registered.service, id: registered.instance.id).key
-        let (document, health) = (try GoJSON(stored: registered.instance.document, &budget), registered.instance.health)
-        guard let address = document["address"].string, let created = state.node(key)?.createRevision else {
-            return nil
-        }
-        var node = CatalogNode(agentAt: address, datacenter: datacenter)
-        if let name = health?.origin?.node {
-            node = try known[name.folded] ?? self.node(name, &budget)
-            known[name.folded] = node
-        }
-        return try CatalogService(registered, document, health, created: created, on: node, &budget)
+        try budget.spend(scanning: bytes)
+        let (fields, health) = (InstanceFields(registered.instance.document), registered.instance.health)
+        guard let address = fields.address.string else { return nil }
+        let node =
+            try health?.origin.map { try sharedNode($0.node, &budget) }
+            ?? CatalogNode(agentAt: address, datacenter: datacenter)
+        return try CatalogService(registered, fields, health, created: created, on: node, &budget)
+    }
+
+    private mutating func sharedNode(_ name: [UInt8], _ budget: inout StepBudget) throws -> CatalogNode {
+        let key = Key(name.folded)
+        if let node = known[key] { return node }
+        let node = try node(name, &budget)
+        known[key] = node
+        return node
     }
 
     // MARK: DNS
@@ -114,7 +137,7 @@ package struct Catalog {
         -> [Address]
     {
         let tags: Set<[UInt8]> = tag.isEmpty ? [] : [tag.folded]
-        return try services(named: name, &budget).compactMap { service in
+        return try services(.service(name.escaping("/")), &budget).compactMap { service in
             let status = service.status
             guard status.isGood || service.isInPanic, try service.has(tags: tags, &budget) else { return nil }
             let weight = status == .warning ? service.weights.warning : service.weights.passing

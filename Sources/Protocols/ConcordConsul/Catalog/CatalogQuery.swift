@@ -1,6 +1,8 @@
+import ConcordAPI
 import ConcordBytes
 import ConcordModel
 import ConcordState
+import ConcordText
 
 /// The reads under /v1/catalog and /v1/health.
 enum CatalogList: Sendable {
@@ -12,13 +14,12 @@ enum CatalogList: Sendable {
     fileprivate var isOfOneNode: Bool { [.node, .servicesOfNode, .checksOfNode].contains(self) }
 
     fileprivate var example: GoJSON {
-        let service = CatalogService.example
-        return switch self {
-        case .health: service.healthJSON
-        case .service, .services: service.flatJSON
-        case .node, .servicesOfNode: service.json
-        case .nodes: service.node.json
-        case .checksOfService, .checksOfNode, .checksInState: service.checks[0].json
+        switch self {
+        case .health: CatalogService.examples.health
+        case .service, .services: CatalogService.examples.flat
+        case .node, .servicesOfNode: CatalogService.examples.plain
+        case .nodes: CatalogService.examples.node
+        case .checksOfService, .checksOfNode, .checksInState: CatalogCheck.example
         }
     }
 }
@@ -33,11 +34,9 @@ struct CatalogQuery: Sendable {
     private let name: [UInt8]
     private let datacenter: String
     private let tags: Set<[UInt8]>
-    private let nodeMeta: [(name: String, value: [UInt8])]
+    private let nodeMeta: [(name: [UInt8], value: [UInt8])]
     private let isPassingOnly: Bool
     private let filter: Filter
-    /// What the instances that were read leave for the reply.
-    private var bytesMax = Int.max
     /// The caller's own node, if the path names it. It exists even if nothing is registered on it.
     private let ownNode: [UInt8]?
 
@@ -51,7 +50,7 @@ struct CatalogQuery: Sendable {
         tags = Set(target.all("tag").map(\.folded))
         nodeMeta = (list.isOfOneNode ? [] : target.all("node-meta")).map { pair in
             let name = pair.prefix { $0 != UInt8(ascii: ":") }
-            return (name.text, Array(pair.dropFirst(name.count + 1)))
+            return (Array(name), Array(pair.dropFirst(name.count + 1)))
         }
         filter = try Filter(target["filter"], example: list.example)
         let passing = list == .health ? target["passing"] : nil
@@ -63,50 +62,70 @@ struct CatalogQuery: Sendable {
 
     var read: IndexedRead {
         let service = name.escaping("/")
+        let subject: ConsulSubject =
+            list.isOfOneService
+            ? .service(service) : list.isOfOneNode ? .node(name) : list == .nodes ? .nodes : .catalog
         return IndexedRead(
-            subject: list.isOfOneService ? .service(service) : .catalog,
-            right: list.isOfOneService ? Right(toRead: service) : Right(.services, .read),
+            subject: subject, right: list.isOfOneService ? Right(toRead: service) : Right(.services, .read),
             scope: ownNode == nil ? [] : [1], render: render)
     }
 
     private func render(_ state: StateMachine, _ budget: inout StepBudget) throws -> ConsulReply {
         var catalog = Catalog(state, datacenter: datacenter)
         do {
-            let all = try catalog.services(named: list.isOfOneService ? name : nil, &budget)
-            var query = self
-            query.bytesMax = catalog.bytesLeft
-            return try query.reply(from: all, of: catalog, &budget)
+            let services = try selection.map { try selected(catalog.services($0, &budget), by: \.node, &budget) }
+            return try reply(from: services ?? [], of: catalog, &budget)
         } catch let refusal as ConsulReply {
             return refusal
         }
     }
 
-    private func reply(from all: [CatalogService], of catalog: Catalog, _ budget: inout StepBudget) throws
+    /// Whether a list of the checks in a state shows those that pass.
+    private var showsPassing: Bool { ["any", CheckStatus.passing.consulName].contains(name.text) }
+
+    /// The instances that the reply is made from.
+    private var selection: ConsulSelection? {
+        switch list {
+        case .health, .service, .checksOfService: .service(name.escaping("/"))
+        case .node, .servicesOfNode, .checksOfNode: .node(name)
+        case .services: filter.isEmpty && nodeMeta.isEmpty ? .distinctTags : .all
+        case .checksInState: showsPassing ? .all : .troubled
+        case .nodes: nil
+        }
+    }
+
+    private func reply(from services: [CatalogService], of catalog: Catalog, _ budget: inout StepBudget) throws
         -> ConsulReply
     {
-        let services = try selected(all, by: \.node, &budget)
-        func nodes() throws -> [CatalogNode] { try selected(catalog.nodes(of: services, &budget), by: \.self, &budget) }
+        let bytesMax = catalog.bytesLeft
+        var checks: [CatalogCheck]
         switch list {
         case .health:
             let tagged = try services.filter { try $0.has(tags: tags, &budget) }
             let listed = tagged.filter { !isPassingOnly || $0.status == .passing || $0.isInPanic }
-            return try filter.reply(listed, as: \.healthJSON, bytesMax: bytesMax, &budget)
+            return try filter.reply(listed, bytesMax: bytesMax, &budget) { $0.writeHealth(into: &$1) }
         case .service:
             let tagged = try services.filter { try $0.has(tags: tags, &budget) }
-            return try filter.reply(tagged, as: \.flatJSON, bytesMax: bytesMax, &budget)
-        case .checksOfService: return try reply(checks: services.flatMap(\.checks), &budget)
+            return try filter.reply(tagged, bytesMax: bytesMax, &budget) { $0.writeFlat(into: &$1) }
         case .nodes:
-            let listed = try nodes()
-            return try filter.reply(listed, as: \.json, bytesMax: bytesMax, &budget)
+            let nodes = try selected(catalog.nodes(&budget), by: \.self, &budget)
+            return try filter.reply(nodes, bytesMax: bytesMax, &budget) { $0.write(into: &$1) }
+        case .node, .servicesOfNode:
+            return try reply(about: node(in: catalog, &budget), services, bytesMax: bytesMax, &budget)
+        case .services: return try reply(namesOf: services, bytesMax: bytesMax, &budget)
+        case .checksOfService: checks = services.flatMap(\.checks)
+        case .checksOfNode: checks = try (node(in: catalog, &budget)?.checks ?? []) + services.flatMap(\.checks)
         case .checksInState:
-            let (all, state) = (try nodes().flatMap(\.checks) + services.flatMap(\.checks), name.text)
-            return try reply(checks: all.filter { state == "any" || state == $0.status.consulName }, &budget)
-        case .checksOfNode, .node, .servicesOfNode:
-            let name = name.folded
-            let node = try nodes().first { $0.name.folded == name } ?? ownNode.map { try catalog.node($0, &budget) }
-            return try reply(about: node, services.filter { $0.node.name.folded == name }, &budget)
-        case .services: return try reply(namesOf: services, &budget)
+            let nodes = try showsPassing ? catalog.nodes(&budget) : catalog.troubledNodes(&budget)
+            checks = try selected(nodes, by: \.self, &budget).flatMap(\.checks) + services.flatMap(\.checks)
+            if case let state = name.text, state != "any" { checks.removeAll { $0.status.consulName != state } }
         }
+        checks = try checks.sortedByNode(\.node, \.id, &budget)
+        return try filter.reply(checks, bytesMax: bytesMax, &budget) { $0.write(into: &$1) }
+    }
+
+    private func node(in catalog: Catalog, _ budget: inout StepBudget) throws -> CatalogNode? {
+        try catalog.listedNode(name, &budget) ?? ownNode.map { try catalog.node($0, &budget) }
     }
 
     /// Keeps the elements whose node has the metadata that the query asks for.
@@ -115,36 +134,35 @@ struct CatalogQuery: Sendable {
     {
         guard !nodeMeta.isEmpty else { return elements }
         return try elements.filter { element in
-            let meta = try node(element).meta.unpacked(&budget)
-            return try nodeMeta.allSatisfy { try meta.member($0.name, &budget).string == $0.value }
+            let meta = node(element).meta
+            return try nodeMeta.allSatisfy { name, value in
+                try budget.spend(scanning: meta.range.count)
+                return meta[name].string == value
+            }
         }
     }
 
-    private func reply(checks: [CatalogCheck], _ budget: inout StepBudget) throws -> ConsulReply {
-        try filter.reply(checks.sortedByNode(\.node, \.id, &budget), as: \.json, bytesMax: bytesMax, &budget)
-    }
-
-    private func reply(about node: CatalogNode?, _ services: [CatalogService], _ budget: inout StepBudget) throws
-        -> ConsulReply
-    {
-        if list == .checksOfNode {
-            return try reply(checks: (node?.checks ?? []) + services.flatMap(\.checks), &budget)
-        }
+    private func reply(
+        about node: CatalogNode?, _ services: [CatalogService], bytesMax: Int, _ budget: inout StepBudget
+    ) throws -> ConsulReply {
         guard let node else { return ConsulReply(list == .node ? .null : ["Node": .null, "Services": .null]) }
         var writer = ByteWriter()
         writer.writeRaw(#"{"Node":"#)
-        node.json.write(into: &writer)
+        node.write(into: &writer)
         writer.writeRaw(#","Services":"#)
-        try filter.write(
-            services, as: \.json, named: list == .node ? { $0.id } : nil, bytesMax: bytesMax, into: &writer, &budget)
+        try filter.write(services, named: list == .node ? { $0.id } : nil, bytesMax: bytesMax, into: &writer, &budget) {
+            $0.write(into: &$1)
+        }
         writer.writeRaw("}")
         return ConsulReply(list: writer)
     }
 
     /// Lists each name with the tags of all its instances.
-    private func reply(namesOf services: [CatalogService], _ budget: inout StepBudget) throws -> ConsulReply {
+    private func reply(namesOf services: [CatalogService], bytesMax: Int, _ budget: inout StepBudget) throws
+        -> ConsulReply
+    {
         var groups: [[CatalogService]] = []
-        let chosen = try services.filter { try filter.isEmpty || filter.selects($0.flatJSON, &budget) }
+        let chosen = try services.filter { try filter.selects($0.writeFlat, &budget) }
         for service in try budget.sorted(chosen, by: \.name) {
             if groups.last?.first?.name != service.name { groups.append([]) }
             groups[groups.count - 1].append(service)
@@ -152,8 +170,8 @@ struct CatalogQuery: Sendable {
         let members = try groups.map { instances in
             var (tags, seen) = ([[UInt8]](), Set<[UInt8]>())
             for instance in instances { tags += try instance.tags(&budget).filter { seen.insert($0).inserted } }
-            return (name: instances[0].name, tags: GoJSON(strings: try budget.sorted(tags, by: \.self)).compact)
+            return (name: instances[0].name, tags: GoJSON(strings: try budget.sorted(tags, by: \.self)).encoded)
         }
-        return try Filter.none.reply(members, as: \.tags, named: { $0.name }, bytesMax: bytesMax, &budget)
+        return try Filter.none.reply(members, named: { $0.name }, bytesMax: bytesMax, &budget) { $1.writeRaw($0.tags) }
     }
 }

@@ -91,14 +91,14 @@ struct RegistrationReader: Sendable {
     }
 
     /// Reads `PUT /v1/catalog/register`.
-    /// - Parameter kept: the node, if it exists and is to stay as it is.
-    static func catalog(_ fields: Fields, node: [UInt8], keeping kept: CatalogNode?) throws(ConsulReply)
+    /// - Parameter kept: the address of the node, if it exists and is to stay as it is.
+    static func catalog(_ fields: Fields, node: [UInt8], keeping kept: [UInt8]?) throws(ConsulReply)
         -> ConsulRegistration
     {
         try fields.refuseOtherScopes()
         var registration = ConsulRegistration(node: try node.asName("Node"))
         let given = try fields.first("Address")
-        guard let address = kept?.address ?? given else {
+        guard let address = kept ?? given else {
             throw ConsulReply(500, "Must provide address if SkipNodeUpdate is not set or the node is new")
         }
         try address.checkHost()
@@ -252,7 +252,10 @@ extension [UInt8] {
     func asInstanceID(on node: [UInt8]) -> [UInt8] { escaping("%/") + "@".utf8 + node.folded.escaping("%/@") }
 
     func escaping(_ characters: String) -> [UInt8] {
-        flatMap { characters.utf8.contains($0) ? Array(("%" + String($0, radix: 16, uppercase: true)).utf8) : [$0] }
+        guard contains(where: characters.utf8.contains) else { return self }
+        return flatMap {
+            characters.utf8.contains($0) ? Array(("%" + String($0, radix: 16, uppercase: true)).utf8) : [$0]
+        }
     }
 
     /// Addresses end up in URLs and in the configurations of proxies.

@@ -36,7 +36,8 @@ package enum AddressQuery: Equatable, Sendable {
         return Array("\(AddressQuery.path)?\(query.joined(separator: "&"))".utf8)
     }
 
-    private func service(in state: StateMachine) -> [UInt8]? {
+    /// The name of the service that is asked for; `nil` for a node.
+    package func service(in state: StateMachine) -> [UInt8]? {
         switch self {
         case .label(let label): state.service(labelled: label)
         case .service(let name, _): state.consulServices(named: name.escaping("/")).first
@@ -58,12 +59,8 @@ package enum AddressQuery: Equatable, Sendable {
             guard case .coordination(.instances(let views)) = state.answer(query, &budget) else {
                 throw StepBudgetExceeded()
             }
-            return try views.filter(\.isListed).compactMap { view in
-                let document = try GoJSON(stored: view.document, &budget)
-                return document["address"].string.map {
-                    ($0[...], document["port"].integer() ?? 0, document["weight"].integer() ?? 1)
-                }
-            }
+            for view in views { try budget.spend(scanning: view.document.count) }
+            return views.compactMap(\.listedAddress)
         }
     }
 

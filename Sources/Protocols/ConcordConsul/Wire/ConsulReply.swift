@@ -4,6 +4,7 @@ import ConcordGateway
 import ConcordHTTP
 import ConcordModel
 import ConcordReplica
+import ConcordState
 import ConcordText
 
 /// A response of Consul's API. An error is plain text.
@@ -29,10 +30,15 @@ struct ConsulReply: Error, Sendable {
 
     init(_ json: GoJSON, status: Int = 200) { self.init(json: json.encoded, status: status) }
 
-    /// Adds the hash with which a client waits for another content.
-    init(hashing json: GoJSON) {
-        let hash = Array(HexadecimalText.text(UInt64(truncatingIfNeeded: SipHash128.hash(json.encoded))).utf8)
-        self = ConsulReply(json.adding(["ContentHash": GoJSON(hash)])).adding("X-Consul-ContentHash", hash)
+    /// Adds to an object the hash with which a client waits for another content.
+    init(hashing write: (inout ByteWriter) -> Void) {
+        var writer = ByteWriter()
+        write(&writer)
+        let hash = Array(HexadecimalText.text(UInt64(truncatingIfNeeded: SipHash128.hash(writer.bytes))).utf8)
+        writer.bytes.removeLast()
+        writer.write(#","ContentHash":"#, string: hash)
+        writer.writeRaw("}")
+        self = ConsulReply(json: writer.bytes).adding("X-Consul-ContentHash", hash)
         contentHash = hash
     }
 
@@ -50,6 +56,14 @@ struct ConsulReply: Error, Sendable {
     }
 
     var status: Int { response.status }
+
+    func compressed(by compression: HTTPCompression, _ budget: inout StepBudget) throws -> ConsulReply {
+        guard response.headers.starts(with: ConsulReply.jsonHeaders), response.isWorthCompressing else { return self }
+        try budget.spendFromTurn(response.body.count / StateLimits.scannedBytesPerStep)
+        var reply = self
+        reply.response = compression.compressed(response)
+        return reply
+    }
 
     func adding(_ name: StaticString, _ value: [UInt8]) -> ConsulReply { adding { $0.writeHeader(name, value) } }
 

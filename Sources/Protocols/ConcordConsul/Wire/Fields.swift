@@ -121,7 +121,6 @@ extension GoJSON {
         case .bool(let flag): !flag
         case .number(let text): text == "0"
         case .string(let bytes): bytes.isEmpty
-        case .packed(let bytes): GoJSON(stored: bytes).isDefault
         case .array(let elements): elements.isEmpty
         case .object(let members), .map(let members): members.allSatisfy(\.value.isDefault)
         }

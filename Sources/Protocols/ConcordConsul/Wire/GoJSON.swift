@@ -15,8 +15,6 @@ enum GoJSON: Sendable {
     case object(Members)
     /// An object whose names are data, so that a filter may ask for any.
     case map(Members)
-    /// A value that can only be written or unpacked. Parsed, a list of short strings takes 14 times the memory.
-    case packed([UInt8])
 
     init(_ bytes: some Sequence<UInt8>) { self = .string(Array(bytes)) }
 
@@ -33,7 +31,7 @@ enum GoJSON: Sendable {
     var members: Members {
         switch self {
         case .object(let members), .map(let members): members
-        case .null, .bool, .number, .string, .array, .packed: []
+        case .null, .bool, .number, .string, .array: []
         }
     }
 
@@ -47,37 +45,6 @@ enum GoJSON: Sendable {
 
     func adding(_ others: GoJSON) -> GoJSON { .object(members + others.members) }
 
-    /// Leaves out one member if it is null, as Go does for an empty field with `omitempty`.
-    func omittingNull(_ name: String) -> GoJSON { .object(members.filter { $0.name != name || !$0.value.isNull }) }
-
-    /// The value in the form to keep while a read holds many of its kind.
-    var compact: GoJSON {
-        elements.count + members.count > ConsulCallLimits.parsedElementsMax ? .packed(encoded) : self
-    }
-
-    /// Returns the value without packed parts. A packed object comes back as a map.
-    func unpacked(_ budget: inout StepBudget) throws(StepBudgetExceeded) -> GoJSON {
-        func unpacked(_ members: Members) throws(StepBudgetExceeded) -> Members {
-            try members.map { member throws(StepBudgetExceeded) in (member.name, try member.value.unpacked(&budget)) }
-        }
-        switch self {
-        case .packed(let bytes):
-            let value = try GoJSON(stored: bytes, &budget)
-            return if case .object(let members) = value { .map(members) } else { value }
-        case .array(let elements):
-            return .array(try elements.map { element throws(StepBudgetExceeded) in try element.unpacked(&budget) })
-        case .object(let members): return .object(try unpacked(members))
-        case .map(let members): return .map(try unpacked(members))
-        case .null, .bool, .number, .string: return self
-        }
-    }
-
-    /// The same as the subscript, for an object of any size.
-    func member(_ name: String, _ budget: inout StepBudget) throws(StepBudgetExceeded) -> GoJSON {
-        try budget.spend(1 + members.count * (1 + name.utf8.count / StateLimits.comparedBytesPerStep))
-        return self[name]
-    }
-
     var encoded: [UInt8] {
         var writer = ByteWriter()
         write(into: &writer)
@@ -87,7 +54,6 @@ enum GoJSON: Sendable {
     func write(into writer: inout ByteWriter) {
         switch self {
         case .null: writer.writeRaw("null")
-        case .packed(let bytes): writer.writeRaw(bytes)
         case .bool(let flag): writer.writeRaw(flag ? "true" : "false")
         case .number(let text): writer.bytes += text.utf8
         case .string(let bytes): writer.writeJSONStringLossy(bytes)
@@ -109,6 +75,25 @@ enum GoJSON: Sendable {
 
     /// Reads a document that this module or the native API has written.
     init(stored bytes: [UInt8]) { self = (try? GoJSON(parsing: bytes)) ?? .null }
+
+    /// Reads a document of the catalog as the example of a `Filter`.
+    init(example write: (inout ByteWriter) -> Void) {
+        var writer = ByteWriter()
+        write(&writer)
+        self = GoJSON(stored: writer.bytes).markingMaps
+    }
+
+    private var markingMaps: GoJSON {
+        guard case .object(let members) = self else { return self }
+        return .object(
+            members.map { name, value in
+                (
+                    name,
+                    name.hasSuffix("Meta") || name.hasSuffix("TaggedAddresses")
+                        ? .map(value.members) : value.markingMaps
+                )
+            })
+    }
 
     init(stored bytes: [UInt8], _ budget: inout StepBudget) throws(StepBudgetExceeded) {
         try budget.spend(parsing: bytes.count)

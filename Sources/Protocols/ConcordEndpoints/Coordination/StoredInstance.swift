@@ -1,6 +1,6 @@
 import ConcordAPI
 import ConcordBytes
-package import ConcordModel
+import ConcordModel
 import ConcordText
 
 /// A registered instance, with its members as slices of the stored JSON (an encoded `InstanceContent`).
@@ -26,19 +26,13 @@ struct StoredInstance {
     /// Returns `nil` if the document has no address or no port.
     init?(_ view: ServiceInstanceView) {
         self.view = view
-        let document = view.document
-        var scanner = JSONScanner(document)
-        while scanner.take("{") || scanner.take(","), let name = try? scanner.rawString(), scanner.take(":"),
-            let range = try? scanner.skipTrustedValue(), range.upperBound < document.count
-        {
-            let value = document[range]
-            if document.matches("address", in: name) { address = value.dropFirst().dropLast() }
-            if document.matches("port", in: name) { port = value }
-            if document.matches("weight", in: name) { weight = value }
-            if document.matches("tags", in: name) { tagsArray = value }
-            if document.matches("metadata", in: name) { metadataObject = value }
-            if document.matches("zone", in: name) { zone = value.dropFirst().dropLast() }
-        }
+        let fields = InstanceFields(view.document)
+        address = fields.address.text.dropFirst().dropLast()
+        port = fields.port.text
+        weight = fields.weight.text
+        tagsArray = fields.tags.text
+        metadataObject = fields.metadata.text
+        if !fields.zone.isNull { zone = fields.zone.text.dropFirst().dropLast() }
         if address.isEmpty || port.isEmpty { return nil }
     }
 
@@ -126,14 +120,5 @@ struct StoredInstance {
     private func unescaped(_ text: Escaped) -> [UInt8] {
         var scanner = JSONScanner(view.document, at: text.startIndex - 1)
         return (try? scanner.string()) ?? []
-    }
-}
-
-extension ServiceInstanceView {
-    /// Where to reach the instance, or `nil` if it is not listed.
-    package var listedAddress: (host: ArraySlice<UInt8>, port: UInt16, weight: UInt32)? {
-        guard let stored = StoredInstance(listed: self), let port = UInt16(String(decoding: stored.port, as: UTF8.self))
-        else { return nil }
-        return (stored.address, port, UInt32(String(decoding: stored.weight, as: UTF8.self)) ?? 1)
     }
 }

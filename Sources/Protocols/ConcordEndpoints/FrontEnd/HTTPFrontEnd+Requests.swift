@@ -14,6 +14,7 @@ struct RequestRecord {
     /// A part of the head, which the parser can reuse once this is reset.
     var path: SharedBytes?
     var principal = Principal.anonymous
+    var acceptsGzip = false
     /// `nil` without an audit log.
     var audited: AuditRecord?
 
@@ -44,6 +45,7 @@ extension HTTPFrontEnd {
         }
         if let service { return pass(request, to: service, route: route, on: connection) }
         if route == otherRoute, passForAgents(request, on: connection) || pass(request, on: connection) { return }
+        connection.request.acceptsGzip = request.headers.mayContain("accept-encoding") && request.headers.acceptsGzip
         connection.request.principal = principal(of: request, on: connection)
         gateway.attribute(connection.channel, to: connection.request.principal)
         decide(request, on: connection, isAfterBarrier: false)

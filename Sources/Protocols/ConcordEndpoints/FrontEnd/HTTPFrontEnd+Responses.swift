@@ -31,7 +31,9 @@ extension HTTPFrontEnd {
             gateway.exceedsResponseBytes(for: connection.channel)
         {
             refuseRead(exchange)
-        } else if bytes > OverloadLimits.inlineBytesMax {
+        } else if bytes > HTTPCompression.bodyBytesMin,
+            bytes > OverloadLimits.inlineBytesMax || compression(of: reply, on: connection) != nil
+        {
             respondFromWorker(with: reply, to: exchange, holding: OverloadLimits.outputBytesMax)
         } else if exchange.pending.repeatsManyLabels {
             respondFromWorker(with: reply, to: exchange, holding: connection.requestBytes)
@@ -100,6 +102,12 @@ extension HTTPFrontEnd {
         }
     }
 
+    /// A single node is sent as it is, because its entity tag stands for its bytes.
+    private func compression(of reply: ReplicaReply, on connection: ServedConnection) -> HTTPCompression? {
+        guard connection.request.acceptsGzip, case .answer(let answer) = reply.result else { return nil }
+        return if case .node = answer { nil } else { gateway.environment.compression }
+    }
+
     private func respondFromWorker(with reply: ReplicaReply, to exchange: Exchange, holding heldBytes: Int) {
         let (connection, channel) = (exchange.connection, exchange.connection.channel)
         connection.activity = .job
@@ -107,10 +115,11 @@ extension HTTPFrontEnd {
         channel.held.responses = heldBytes
         let isRead = if case .answer = reply.result { true } else { false }
         gateway.account(channel)
+        let compression = compression(of: reply, on: connection)
         gateway.offload { [routes, localMember, pending = exchange.pending] in
             var output = ByteQueue()
             routes.write(reply, for: pending, localMember: localMember, into: &output)
-            return output.storage
+            return compression?.compressed(message: output.storage) ?? output.storage
         } then: { [self] bytes in
             guard case .job = connection.activity else { return }
             channel.held.responses = 0

@@ -78,7 +78,7 @@ extension EtcdCall {
 
     /// - Parameter isCurrent: whether the state has passed a read barrier since the ids arrived.
     func keepAlive(_ ids: [Int64], _ state: StateMachine, isCurrent: Bool = false) {
-        let leases = ids.map(state.etcdLease)
+        let leases = ids.map { state.etcdLease($0) }
         let known = leases.compactMap { $0 }
         let again = { [self] in afterBarrier { [self] state in keepAlive(ids, state, isCurrent: true) } }
         guard isCurrent || known.count == ids.count else { return again() }

@@ -137,7 +137,7 @@ extension EtcdCall {
             onEnd = { [frontEnd] _ in frontEnd.snapshotsCount -= 1 }
             submit(.backup(.local, minimum: .zero)) { [self] reply in
                 guard case .backup(let source) = reply.result else { return end(.timeout) }
-                send(PaddedBackup(source), since: gateway.now)
+                send(PaddedBackup(source, frontEnd.settings), since: gateway.now)
             }
         }
     }
@@ -183,11 +183,14 @@ extension MemberView {
 /// A backup as `etcdctl` expects a snapshot: padded to 512 bytes, and followed by its SHA-256.
 private struct PaddedBackup: Sendable {
     private var stream: BackupStream
-    private var hash = SHA256()
+    private var hash: any StreamDigest
     private(set) var count: UInt64 = 0
     private(set) var isEnded = false
 
-    init(_ source: BackupSource) { stream = BackupStream(source) }
+    init(_ source: BackupSource, _ settings: EtcdSettings) {
+        stream = BackupStream(source)
+        hash = settings.makeDigest()
+    }
 
     /// Returns the next messages. They are small, because gRPC's clients refuse more than 4 MiB by default.
     mutating func next() -> [[UInt8]] {

@@ -158,7 +158,7 @@ enum GatewayJSON {
         case .choice(let names) where varint < names.count: quoted { $0.bytes += names[Int(varint)].utf8 }
         case .choice: writer.writeDecimal(varint)
         case .text: writer.writeJSONStringLossy(Array(reader.take(Int(varint))))
-        case .bytes: quoted { $0.bytes += Base64.encode(reader.take(Int(varint))) }
+        case .bytes: quoted { $0.writeBase64(ArraySlice(reader.take(Int(varint)))) }
         case .message(let type): writeObject(&reader, count: Int(varint), type, into: &writer)
         }
     }

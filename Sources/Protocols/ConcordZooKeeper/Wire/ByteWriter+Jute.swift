@@ -35,18 +35,22 @@ extension ByteWriter {
     }
 
     mutating func writeStat(_ stat: ZNodeStat) {
-        writeLong(bits: stat.createRevision)
-        writeLong(bits: stat.valueRevision)
-        writeLong(bits: stat.createdAt)
-        writeLong(bits: stat.modifiedAt)
-        writeInt(stat.version)
-        writeInt(stat.childVersion)
-        writeInt(stat.aclVersion)
-        writeLong(bits: stat.lease?.rawValue ?? 0)
-        writeInt(Int32(clamping: stat.valueCount))
-        writeInt(Int32(clamping: stat.childrenCount))
-        writeLong(bits: stat.childRevision)
+        write(atMost: ByteWriter.statBytes) {
+            $0.write(stat.createRevision.byteSwapped)
+            $0.write(stat.valueRevision.byteSwapped)
+            $0.write(stat.createdAt.byteSwapped)
+            $0.write(stat.modifiedAt.byteSwapped)
+            $0.write(UInt32(bitPattern: stat.version).byteSwapped)
+            $0.write(UInt32(bitPattern: stat.childVersion).byteSwapped)
+            $0.write(UInt32(bitPattern: stat.aclVersion).byteSwapped)
+            $0.write((stat.lease?.rawValue ?? 0).byteSwapped)
+            $0.write(UInt32(Int32(clamping: stat.valueCount)).byteSwapped)
+            $0.write(UInt32(Int32(clamping: stat.childrenCount)).byteSwapped)
+            $0.write(stat.childRevision.byteSwapped)
+        }
     }
+
+    static let statBytes = 68
 
     // MARK: The results of a multi
 

@@ -172,5 +172,10 @@ const char *concord_commit(void);
 
 // Message authentication.
 int concord_hmac_sha256(const uint8_t *key, size_t key_count, const uint8_t *bytes, size_t count, uint8_t *result);
+// SHA-256 of a stream. The result has 32 bytes.
+struct evp_md_ctx_st *concord_sha256_new(void);
+int concord_sha256_update(struct evp_md_ctx_st *context, const void *bytes, size_t count);
+int concord_sha256_finish(struct evp_md_ctx_st *context, uint8_t *result);
+void concord_sha256_free(struct evp_md_ctx_st *context);
 // Compares in constant time, and returns 0 if the buffers are equal.
 int concord_compare(const uint8_t *left, const uint8_t *right, size_t count);

@@ -56,6 +56,7 @@ extension ConsulScenario {
 
         var escapedName: String { name.replacing("/", with: "%2F") }
         var subject: String { "catalog " + name.lowercased() }
+        var nodeSubject: String { "node " + node.lowercased() }
         var right: String { "services:write:/\(escapedName)/" }
 
         var key: ServiceInstanceKey {

@@ -155,8 +155,8 @@ extension ConsulScenario {
             ("key z", nil, Request("PUT txn", body: two), Request("DELETE kv/z?recurse")),
             ("key z", Request("PUT kv/z", body: "a"), Request("PUT kv/z", body: "abc"), Request("DELETE kv/z")),
             ("session edge", nil, Request("PUT session/create"), nil),
-            ("catalog edge", nil, Request("PUT catalog/register", body: "{\(machine)}"), removal),
-            ("catalog edge", nil, Request("PUT catalog/register", body: "{\(machine),\(service)}"), removal),
+            ("node edge", nil, Request("PUT catalog/register", body: "{\(machine)}"), removal),
+            ("node edge", nil, Request("PUT catalog/register", body: "{\(machine),\(service)}"), removal),
             ("catalog edge", nil, edgeService(#""Port":0"#), Request("PUT agent/service/deregister/edge")),
             ("catalog edge", nil, Request("PUT agent/maintenance?enable=1"), Request("PUT agent/maintenance?enable=0")),
         ]

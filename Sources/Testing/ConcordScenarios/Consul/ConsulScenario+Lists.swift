@@ -175,6 +175,7 @@ extension ConsulScenario {
         )
         let datacenter = settings.datacenter
         var request: Request
+        var subject = "catalog *"
         let render: (Directory) -> Answer
         switch random.below(5) {
         case 0:
@@ -187,10 +188,12 @@ extension ConsulScenario {
             }
         case 1:
             request = Request("GET catalog/nodes", query: options)
+            subject = "nodes"
             let holds = filter(&request, by: nodeFilters)
             render = { Answer($0.machines.filter { selects($0) && holds($0) }.map { $0.document(in: datacenter) }) }
         case 2:
             let isList = chance(40)
+            subject = "node " + name
             let line = isList ? "GET catalog/node-services/" : "GET catalog/node/"
             request = Request(line, pick(name, name.uppercased()), query: options)
             let holds = filter(&request, by: serviceFilters(""))
@@ -207,6 +210,7 @@ extension ConsulScenario {
             }
         default:
             let isOfNode = chance(50)
+            if isOfNode { subject = "node " + name }
             request =
                 isOfNode
                 ? Request("GET health/node/", name, query: options)
@@ -222,7 +226,7 @@ extension ConsulScenario {
                 return Answer(listed.filter(holds).sorted { $0.order < $1.order }.map(\.document))
             }
         }
-        try ask(Query(request: request, subject: "catalog *", right: "services:read:/") { render($0.catalog) })
+        try ask(Query(request: request, subject: subject, right: "services:read:/") { render($0.catalog) })
     }
 
     // MARK: The agent

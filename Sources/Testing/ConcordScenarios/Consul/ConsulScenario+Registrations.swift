@@ -227,7 +227,7 @@ extension ConsulScenario {
                 model.commit(remove(check: check, on: node))
             } else {
                 let wasStored = model.catalog.nodes.removeValue(forKey: node.lowercased()) != nil
-                model.commit(all.flatMap(remove) + (wasStored ? ["catalog "] : []))
+                model.commit(all.flatMap(remove) + (wasStored ? subjects(ofNode: node) : []))
             }
             return named == nil ? .ok : Answer(true)
         }
@@ -270,15 +270,18 @@ extension ConsulScenario {
     func store(_ service: Service) -> [String] {
         var service = service
         service.modified = model.next
-        let changed = remove(service)
+        let stays = model.catalog.services.contains { $0.key == service.key }
+        let changed = remove(service).filter { !stays || $0 != "nodes" }
         model.catalog.services.append(service)
         return changed
     }
 
     func remove(_ service: Service) -> [String] {
         model.catalog.services.removeAll { $0.node == service.node && $0.id == service.id }
-        return [service.subject]
+        return [service.subject, service.nodeSubject, "nodes"]
     }
+
+    private func subjects(ofNode name: String) -> [String] { ["catalog ", "node " + name.lowercased(), "nodes"] }
 
     private func remove(check id: String, on node: String) -> [String] {
         guard var service = owner(ofCheck: id, on: node) else { return [] }
@@ -289,7 +292,7 @@ extension ConsulScenario {
 
     /// The services on a node show it, so they change with it.
     private func store(_ machine: Machine, changesDraining: Bool) -> [String] {
-        var (machine, changed) = (machine, ["catalog "])
+        var (machine, changed) = (machine, subjects(ofNode: machine.name))
         let name = machine.name.lowercased()
         if model.catalog.nodes[name] == nil { machine.created = model.next }
         machine.modified = model.next

@@ -183,7 +183,12 @@ final class ConsulScenario: Scenario {
         records.isAside = true
         try body()
         records.isAside = false
-        if model.index != before { model.changes[subject] = model.index }
+        guard model.index != before else { return }
+        // The catalog's last change removes a service or the maintenance of the caller's node, or the node "edge".
+        let others =
+            subject == "catalog edge"
+            ? ["nodes", "node " + node] : subject == "node edge" ? ["nodes", "catalog edge"] : []
+        for subject in [subject] + others { model.changes[subject] = model.index }
     }
 
     /// A snapshot brings back the same state.

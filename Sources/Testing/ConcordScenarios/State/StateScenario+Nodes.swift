@@ -12,7 +12,7 @@ extension StateScenario {
         var left = children + ["/a0/x"]
         for key in left { try must(put(key)) }
         var names: [[UInt8]] = []
-        state.forEachChildName(of: path("/a")) { names.append(bytes("/a/") + $0) }
+        state.forEachChildName(of: path("/a")) { names.append(bytes("/a/") + $0.bytes) }
         try expect(names, children.map(bytes), "the children for ZooKeeper's clients")
         let past = try contents()
         while !left.isEmpty { try must(deleteTree(left.remove(at: below(left.count)))) }

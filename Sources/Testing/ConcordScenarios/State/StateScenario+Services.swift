@@ -92,7 +92,7 @@ extension StateScenario {
         try expect(
             StepBudget.without { budget in
                 var count = 0
-                try state.forEachConsulInstance(of: nil, &budget) { _, _ in count += 1 }
+                try state.forEachConsulInstance(of: .all, &budget) { _, _, _ in count += 1 }
                 return count
             }, 1,
             "the instances among malformed nodes")

@@ -116,7 +116,7 @@ struct ZNodeClient {
 extension StateMachine {
     func childNames(of key: Key) -> [String] {
         var names: [String] = []
-        forEachChildName(of: key) { names.append(String(decoding: $0, as: UTF8.self)) }
+        forEachChildName(of: key) { names.append(String(decoding: $0.bytes, as: UTF8.self)) }
         return names.sorted()
     }
 

@@ -43,6 +43,12 @@ let noAccessChecks = SwiftSetting.unsafeFlags(["-enforce-exclusivity=unchecked"]
 /// This removes no check. These modules own no descriptor that could close early; keep the owner of an `unowned`
 /// reference alive explicitly.
 let eagerMoves = SwiftSetting.unsafeFlags(["-Xfrontend", "-enable-lexical-lifetimes=false"])
+/// Binding the symbols of Swift's shared libraries takes longer than a whole command of `concord`.
+let staticRuntime = LinkerSetting.unsafeFlags(["-static-stdlib"], .when(platforms: [.linux], configuration: .release))
+/// Only modules that are compiled for the static Foundation name its parts themselves.
+let foundationParts = [
+    "CoreFoundation", "_CFURLSessionInterface", "_FoundationICU", "_FoundationCShims", "_FoundationCollections",
+].map { LinkerSetting.linkedLibrary($0, .when(platforms: [.linux], configuration: .release)) }
 /// The pure modules that every request passes, and the program that counts what they cost.
 let hotModules = [
     "ConcordModel", "ConcordRaft", "ConcordState", "ConcordReplica", "ConcordGateway", "ConcordHTTP",
@@ -70,7 +76,7 @@ let folders = [
     "Client": ["ConcordClient", "ConcordTestKit", "CConcordTasks"],
     "Tool": [
         "ConcordTool", "ConcordCopy", "ConcordCommandLine", "CConcordProcess", "concord", "ConcordDeploy",
-        "concord-deploy",
+        "concord-deploy", "CConcordCurl",
     ],
     "Testing": [
         "ConcordScripted", "ConcordSimulator", "ConcordReference", "ConcordScenarios", "ConcordLoad", "ConcordBench",
@@ -151,7 +157,8 @@ let package = Package(
     platforms: [.macOS(.v15), .iOS(.v18)],
     products: [
         .executable(name: "concordd", targets: ["concordd"]),
-        .executable(name: "concord", targets: ["concord"]),
+        // A dependency of the target would also pass its way of linking on to the tests.
+        .executable(name: "concord", targets: ["concord", "CConcordCurl"]),
         .executable(name: "concord-deploy", targets: ["concord-deploy"]),
         .executable(name: "concord-bench", targets: ["concord-bench"]),
         .executable(name: "concord-jepsen", targets: ["concord-jepsen"]),
@@ -178,6 +185,7 @@ let package = Package(
         cModule("CConcordManual"),
         cModule("CConcordKerberos"),
         cModule("CConcordProcess"),
+        .target(name: "CConcordCurl", path: path("CConcordCurl"), linkerSettings: [staticRuntime] + foundationParts),
         cModule("CConcordTasks"),
         cModule("CConcordChecksum"),
         module("ConcordBytes", ["CConcordChecksum"]),

@@ -59,7 +59,7 @@ import Testing
     ]
     /// The number of lines that a `Safe:` comment covers, roughly one function.
     static let reasonLinesMax = 24
-    /// The only lines of the manifest that may set compiler flags. Each shortens the build or the path of a request.
+    /// The only lines of the manifest that may set compiler flags. Each shortens the build, a start or a request.
     static let approvedFlags = [
         #"let lineTables = SwiftSetting.unsafeFlags(["-Xfrontend", "-gline-tables-only"])"#,
         #"let wholeModuleFlags = ["-wmo", "-disable-batch-mode", "-no-emit-module-separately-wmo"]"#,
@@ -71,6 +71,7 @@ import Testing
         #"let testFlags = SwiftSetting.unsafeFlags(["-Xfrontend", "-gnone", "-no-emit-module-separately-wmo"])"#,
         #"let noAccessChecks = SwiftSetting.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))"#,
         #"let eagerMoves = SwiftSetting.unsafeFlags(["-Xfrontend", "-enable-lexical-lifetimes=false"])"#,
+        #"let staticRuntime = LinkerSetting.unsafeFlags(["-static-stdlib"], .when(platforms: [.linux], configuration: .release))"#,
     ]
     static let realTimeTargets: Set = ["ConcordLinuxTests", "ConcordSystemTests"]
 

@@ -52,6 +52,8 @@ package enum MemberConfiguration {
 
     /// A file that cannot be read has no variables, and a line that cannot be parsed is skipped.
     private static func variables(inFile file: String) -> [String: String] {
+        // Most machines have no such file, and Foundation takes half a millisecond to word that error.
+        guard FileManager.default.isReadableFile(atPath: file) else { return [:] }
         let text = (try? TextInput.read(file, bytesMax: EnvironmentFile.bytesMax)) ?? ""
         let lines = text.replacingOccurrences(of: "\\\n", with: "")
             .split(whereSeparator: \.isNewline).filter { (try? EnvironmentFile(Array($0.utf8))) != nil }

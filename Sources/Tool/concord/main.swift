@@ -3,8 +3,9 @@ import ConcordTool
 import Foundation
 
 Tool.obeySignalsAsInit()
-let otherMembers = MemberConfiguration.otherMembers(ProcessInfo.processInfo.environment)
-let environment = MemberConfiguration.addingEndpoints(to: ProcessInfo.processInfo.environment)
+let variables = ProcessInfo.processInfo.environment
+let otherMembers = MemberConfiguration.otherMembers(variables)
+let environment = MemberConfiguration.addingEndpoints(to: variables)
 let arguments = Program.argumentsKeepingBytes
 let code = await Tool.exitCode(
     of: arguments, environment: environment, console: .system(environment: environment), otherMembers: otherMembers)

@@ -22,7 +22,8 @@ import Testing
         let text = (0..<random.below(6)).compactMap { _ in Self.pieces.randomElement(using: &random) }.joined()
         let isLeased = random.chance(percent: 30)
         let node = Node(
-            key: .root, value: random.chance(percent: 10) ? nil : [UInt8](text.utf8),
+            key: .root,
+            value: random.chance(percent: 10) ? nil : text.utf8 + (random.chance(percent: 20) ? [0xFF] : []),
             kind: isLeased ? .ephemeral : .persistent, createRevision: Revision(number()),
             modifyRevision: Revision(number()), version: number(),
             lease: isLeased ? LeaseID(number() | 1) : nil, childRevision: Revision(number()),
@@ -36,8 +37,17 @@ import Testing
         return writer.bytes
     }
 
+    private func listing(_ random: inout SeededRandom) -> [UInt8] {
+        let nodes = (0..<random.below(3)).map { _ in document(&random) }.joined(separator: ",".utf8)
+        let end = random.chance(percent: 50) ? "]}" : #"],"next":"AQ"}"#
+        return Array(#"{"path":"/a\"b","revision":7,"nodes":["#.utf8) + nodes + end.utf8
+    }
+
     /// - Returns: `nil` if the reader declines the bytes.
     private func agrees(_ bytes: [UInt8]) throws -> Bool? {
+        if let listing = NodeReader.read(listing: bytes) {
+            return try listing == JSONDecoder().decode(ListingDocument.self, from: Data(bytes))
+        }
         guard let read = NodeReader.read(bytes) else { return nil }
         return try read.node == JSONDecoder().decode(NodeDocument.self, from: Data(bytes))
             && read.deletedCount == JSONDecoder().decode(Deletion.self, from: Data(bytes)).count
@@ -47,7 +57,7 @@ import Testing
         var random = SeededRandom(seed: 1)
         var wrong: [[UInt8]] = []
         for _ in 0..<1000 {
-            let whole = document(&random)
+            let whole = random.chance(percent: 30) ? listing(&random) : document(&random)
             if try agrees(whole) != true { wrong.append(whole) }
             for _ in 0..<30 {
                 var bytes = whole

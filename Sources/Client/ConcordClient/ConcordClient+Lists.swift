@@ -78,7 +78,10 @@ extension ConcordClient {
             if let revision = options.revision { target.add("revision", "\(revision)") }
         }
         let reply = try await read(target)
-        let document = try reply.decode(ListingDocument.self)
+        let document =
+            if let plain = NodeReader.read(listing: reply.body) { plain } else {
+                try reply.decode(ListingDocument.self)
+            }
         return NodePage(
             nodes: document.nodes.map(ConcordNode.init), revision: document.revision, next: document.next,
             position: reply.position)

@@ -1,7 +1,7 @@
 import ConcordText
 
-/// Reads a node document in exactly the form that members write, at a fraction of the cost of `JSONDecoder`.
-/// Anything else, such as a new member or base64, is left to `JSONDecoder`.
+/// Reads a node or a listing in exactly the form that members write, at a fraction of the cost of `JSONDecoder`.
+/// Anything else, such as a new member, is left to `JSONDecoder`.
 package struct NodeReader {
     package typealias Document = (node: NodeDocument, deletedCount: UInt64?)
 
@@ -11,7 +11,32 @@ package struct NodeReader {
     package static func read(_ bytes: [UInt8]) -> Document? {
         guard let scanner = try? JSONScanner(document: bytes) else { return nil }
         var reader = NodeReader(scanner: scanner)
-        return reader.document()
+        guard let document = reader.document(), reader.scanner.peek() == nil else { return nil }
+        return document
+    }
+
+    /// - Returns: `nil` if the bytes have any other form, valid or not.
+    package static func read(listing bytes: [UInt8]) -> ListingDocument? {
+        guard let scanner = try? JSONScanner(document: bytes) else { return nil }
+        var reader = NodeReader(scanner: scanner)
+        guard let listing = reader.listing(), reader.scanner.peek() == nil else { return nil }
+        return listing
+    }
+
+    private mutating func listing() -> ListingDocument? {
+        guard take(#"{"path":"#), let path = string(), take(#","revision":"#), let revision = number(),
+            take(#","nodes":["#)
+        else { return nil }
+        var listing = ListingDocument(path: path, revision: revision, nodes: [])
+        while !take("]") {
+            guard listing.nodes.isEmpty || take(","), let node = document()?.node else { return nil }
+            listing.nodes.append(node)
+        }
+        if take(#","next":"#) {
+            guard let next = string() else { return nil }
+            listing.next = next
+        }
+        return take("}") ? listing : nil
     }
 
     private mutating func document() -> Document? {
@@ -41,7 +66,7 @@ package struct NodeReader {
             guard let count = number() else { return nil }
             deletedCount = count
         }
-        guard take("}"), scanner.peek() == nil else { return nil }
+        guard take("}") else { return nil }
         let node = NodeDocument(
             path: path, value: value, kind: kind, revision: revision, createRevision: createRevision, version: version,
             lease: lease, childRevision: childRevision, childrenCount: childrenCount, ttlMilliseconds: ttl)
@@ -49,11 +74,21 @@ package struct NodeReader {
     }
 
     private mutating func value() -> NodeDocument.Value? {
+        if take(#","value_base64":"#) { return (try? scanner.string()).flatMap(Base64.decode).map { .bytes($0) } }
         guard take(#","value":"#) else { return .omitted }
         return take("null") ? NodeDocument.Value.none : (try? scanner.string()).map { .bytes($0) }
     }
 
     private mutating func take(_ token: StaticString) -> Bool { scanner.take(token) }
     private mutating func number() -> UInt64? { scanner.digits() }
-    private mutating func string() -> String? { (try? scanner.string()).map { String(decoding: $0, as: UTF8.self) } }
+
+    /// Most strings have no escapes, and need no array of their own.
+    private mutating func string() -> String? {
+        let start = scanner.position
+        guard let range = try? scanner.rawString() else { return nil }
+        let raw = scanner.bytes[range]
+        guard raw.contains(UInt8(ascii: "\\")) else { return String(decoding: raw, as: UTF8.self) }
+        scanner.position = start
+        return (try? scanner.string()).map { String(decoding: $0, as: UTF8.self) }
+    }
 }

@@ -111,12 +111,12 @@ import Testing
 
     @Test func `a cluster outage aborts the import`() async throws {
         let tree = MemberTransport.answering { request, index in
-            guard request.method == "PUT", index > 10 else { return nil }
+            guard request.method != "GET", index > 10 else { return nil }
             return .failure(.notSent("connection refused"))
         }
         let directory = try TemporaryDirectory()
         for index in 0..<100 { try directory.write("f\(index)", "x") }
-        let run = await run(["import", directory.path, "/d", "--timeout", "200ms", "--in-flight", "4"], on: tree)
+        let run = await run(["import", directory.path, "/d", "--timeout", "200ms", "--batch", "2"], on: tree)
         #expect(run.code == .unavailable)
         #expect(run.errorOutput.hasPrefix("concord import: "))
         #expect(run.output.contains("before it failed"))
@@ -132,7 +132,7 @@ import Testing
         }
         let directory = try TemporaryDirectory()
         for index in 0..<200 { try directory.write("f\(index)", "value \(index)") }
-        let run = await run(["import", directory.path, "/d", "--in-flight", "4"], on: tree)
+        let run = await run(["import", directory.path, "/d", "--in-flight", "4", "--batch", "5"], on: tree)
         #expect(run.code == .success)
         #expect(tree.values.count == 202)
     }

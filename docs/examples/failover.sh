@@ -99,7 +99,7 @@ echo "leader $leader; importing $source_directory through $entrance"
 
 mkfifo "$work/progress"
 "$bin/concord" --endpoints "$(url_of "$entrance")" import "$source_directory" /failover \
-    --in-flight 4 --progress lines --progress-every "$kill_after" >"$work/import.log" 2>"$work/progress" &
+    --in-flight 4 --batch 1 --progress lines --progress-every "$kill_after" >"$work/import.log" 2>"$work/progress" &
 importer=$!
 started+=("$importer")
 killed=no

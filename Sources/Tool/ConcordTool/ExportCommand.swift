@@ -4,16 +4,16 @@ import Foundation
 import Synchronization
 
 extension Tool {
-    /// Lists the names first, then reads the values at the listing's revision, several at a time.
+    /// Lists the names first, because a node's file depends on its siblings. Then lists the values at that revision.
     func exportFiles() async throws(ConcordError) -> ExitCode {
         let root = parsed[ToolDeclaration.path]
         let directory = parsed[ToolDeclaration.directory]
-        var page = try await client.listPage(root, ListOptions(recursive: true))
-        let revision = page.revision
-        var paths = page.nodes.map(\.path)
-        while let cursor = page.next {
-            page = try await client.listPage(root, ListOptions(recursive: true), cursor: cursor)
+        var revision: UInt64 = 0
+        var paths: [String] = []
+        try await forEachPage(of: root, ListOptions(recursive: true)) { page in
+            revision = page.revision
             paths += page.nodes.map(\.path)
+            return true
         }
         // Values may be secrets, so only the owner gets to read the files.
         let mask = umask(0o077)
@@ -22,12 +22,15 @@ extension Tool {
 
         let transfer = Transfer("exported", parsed, console)
         let export = Export(root: root, directory: directory, revision: revision, nodePaths: Set(paths))
-        let queue = Mutex(([root] + paths)[...])
+        await exportNode(root, export, transfer)
+        let queue = Mutex(paths.dropFirst(await exportPages(export, transfer)))
         await transfer.run(parsed[ToolDeclaration.inFlight]) {
             while !transfer.hasFailed, let path = queue.withLock({ $0.popFirst() }) {
                 await exportNode(path, export, transfer)
             }
         }
+        let syncError = export.syncsEachFile ? 0 : CommandCalls.syncFileSystem(of: directory)
+        if syncError != 0 { transfer.skip(directory, "it cannot be synced to its disk: \(errorText(syncError))") }
         return try transfer.finish(self, revision: revision)
     }
 
@@ -37,15 +40,48 @@ extension Tool {
         let revision: UInt64
         /// Every path below the root.
         let nodePaths: Set<String>
+
+        var syncsEachFile: Bool { nodePaths.count <= ToolLimits.singlySyncedFilesMax }
     }
 
-    private func exportNode(_ path: String, _ export: Export, _ transfer: Transfer) async {
+    /// Writes the files of several pages while it fetches the next.
+    /// - Returns: the number of listed nodes. The others must be read one by one, which still works after more changes
+    ///   than a member scans for a page.
+    private func exportPages(_ export: Export, _ transfer: Transfer) async -> Int {
+        let options = ListOptions(recursive: true, values: true, revision: export.revision)
+        let writersMax = min(parsed[ToolDeclaration.inFlight] - 1, ToolLimits.batchesInFlightMax)
+        return await withTaskGroup { group in
+            var (listedCount, writersCount) = (0, 0)
+            do throws(ConcordError) {
+                try await forEachPage(of: export.root, options) { page in
+                    listedCount += page.nodes.count
+                    group.addTask {
+                        for node in page.nodes where !transfer.hasFailed {
+                            await exportNode(node.path, listed: node, export, transfer)
+                        }
+                    }
+                    if writersCount < writersMax { writersCount += 1 } else { await group.next() }
+                    return !transfer.hasFailed
+                }
+            } catch {
+                if error.code != .limitExceeded, error.code != .forbidden { transfer.fail(error) }
+            }
+            return listedCount
+        }
+    }
+
+    /// - Parameter listed: the node with its value, if a page had it.
+    private func exportNode(_ path: String, listed: ConcordNode? = nil, _ export: Export, _ transfer: Transfer) async {
         guard let names = Tool.names(of: path, below: export.root) else {
             transfer.skip(path, "its name is not a valid file name")
             return
         }
         do throws(ConcordError) {
-            let node = try await client.get(path, at: export.revision).node
+            // Only a read of the node itself says why its value is hidden.
+            let node =
+                if let listed, !listed.isValueHidden { listed } else {
+                    try await client.get(path, at: export.revision).node
+                }
             try write(node, names, isDirectory: await needsDirectory(node, export), export, transfer)
         } catch {
             // The listing has shown the right, so this is an ACL, or a role that has just changed.
@@ -88,11 +124,13 @@ extension Tool {
                     return
                 }
                 file = names.isEmpty ? "\(destination)/.value" : "\(destination).value"
-            } else {
-                try FileManager.default.createDirectory(
-                    atPath: Tool.parent(of: destination), withIntermediateDirectories: true)
             }
-            try value.data.write(to: URL(fileURLWithPath: file), options: .atomic)
+            if (try? AtomicFile.write(value.bytes, to: file, syncs: export.syncsEachFile)) == nil {
+                // Another task may not have got to the parent yet.
+                try FileManager.default.createDirectory(
+                    atPath: Tool.parent(of: file), withIntermediateDirectories: true)
+                try AtomicFile.write(value.bytes, to: file, syncs: export.syncsEachFile)
+            }
             transfer.addFile(bytes: value.bytes.count)
         } catch {
             transfer.skip(node.path, "it cannot be written: \(Tool.reason(error))")

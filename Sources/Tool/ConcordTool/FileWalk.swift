@@ -1,4 +1,5 @@
 import ConcordAPI
+import ConcordCommandLine
 import Foundation
 
 /// Walks a directory tree in name order for an import. Follows symbolic links, but skips any that form a cycle.
@@ -56,25 +57,28 @@ struct FileWalk {
         } catch {
             return .skipped(file: file, reason: error.detail)
         }
-        let real = FileWalk.real("\(level.realDirectory)/\(name)")
-        guard let attributes = try? FileManager.default.attributesOfItem(atPath: real) else {
-            return .skipped(file: file, reason: "it cannot be examined, or it is a dangling link")
+        let (real, kind) = FileWalk.resolve(name, in: level)
+        switch kind {
+        case nil, .link: return .skipped(file: file, reason: "it cannot be examined, or it is a dangling link")
+        case .regular where node == "/": return .skipped(file: file, reason: "the root cannot have a value")
+        case .regular: return .file(file: real, node: node)
+        case .directory: return enter(file, real, node)
+        case .other: return .skipped(file: file, reason: "it is neither a file nor a directory")
         }
-        switch attributes[.type] as? FileAttributeType {
-        case .typeRegular where node == "/": return .skipped(file: file, reason: "the root cannot have a value")
-        case .typeRegular: return .file(file: real, node: node)
-        case .typeDirectory: return enter(file, real, node)
-        default: return .skipped(file: file, reason: "it is neither a file nor a directory")
-        }
+    }
+
+    /// Follows a directory entry if it is a link.
+    private static func resolve(_ name: String, in level: Level) -> (real: String, kind: AtomicFile.Kind?) {
+        let path = Tool.child(of: level.realDirectory, name)
+        let kind = AtomicFile.kind(of: path)
+        guard kind == .link else { return (path, kind) }
+        let target = real(path)
+        return (target, AtomicFile.kind(of: target))
     }
 
     /// Returns the node for a directory entry. The value files of an export belong to their directory's node.
     private func destination(of name: String, in level: Level) -> String {
-        func isDirectory(_ name: String) -> Bool {
-            let real = FileWalk.real("\(level.realDirectory)/\(name)")
-            return (try? FileManager.default.attributesOfItem(atPath: real))?[.type] as? FileAttributeType
-                == .typeDirectory
-        }
+        func isDirectory(_ name: String) -> Bool { FileWalk.resolve(name, in: level).kind == .directory }
         if let owner = Tool.owner(ofValueFile: name), !isDirectory(name) {
             if owner.isEmpty, levels.count == 1 { return level.node }
             if !["", ".", ".."].contains(owner), isDirectory(owner) { return Tool.child(of: level.node, owner) }

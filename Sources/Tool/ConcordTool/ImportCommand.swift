@@ -2,7 +2,6 @@ import ConcordAPI
 import ConcordClient
 import ConcordCommandLine
 import Foundation
-import Synchronization
 
 extension Tool {
     func importFiles() async throws(ConcordError) -> ExitCode {
@@ -25,11 +24,19 @@ extension Tool {
             return fail("\(directory) cannot be read: \(Tool.reason(error))")
         }
         let transfer = Transfer("imported", parsed, console)
-        let items = Mutex(walk)
         let compares = try await hasContents(root)
-        await transfer.run(parsed[ToolDeclaration.inFlight]) {
-            while !transfer.hasFailed, let item = items.withLock({ $0.next() }) {
-                await importItem(item, compares: compares, transfer)
+        var batches = ImportBatches(walk, entriesMax: parsed[ToolDeclaration.batch], transfer)
+        let requestsMax = parsed[ToolDeclaration.inFlight]
+        await withTaskGroup { group in
+            var room = requestsMax
+            while !transfer.hasFailed, let batch = batches.next() {
+                let share = min(batch.count, (requestsMax - 1) / ToolLimits.batchesInFlightMax + 1)
+                while room < share, let freed: Int = await group.next() { room += freed }
+                room -= share
+                group.addTask {
+                    await write(compares ? await changed(among: batch[...], transfer)[...] : batch[...], transfer)
+                    return share
+                }
             }
         }
         return try transfer.finish(self, revision: nil)
@@ -50,47 +57,76 @@ extension Tool {
         }
     }
 
-    private func importItem(_ item: FileWalk.Item, compares: Bool, _ transfer: Transfer) async {
-        switch item {
-        case .skipped(let file, let reason):
-            transfer.skip(file, reason)
-        case .directory(let node):
-            do throws(ConcordError) {
-                try await retryIfClientExpired { () throws(ConcordError) in
-                    try await client.put(node, nil, if: .absent, createsParents: true)
-                }
-                transfer.addDirectory()
-            } catch {
-                // The node may predate the import, or another task may have created it as a parent.
-                error.code == .alreadyExists ? transfer.addDirectory() : handle(error, of: node, transfer)
+    /// Counts the entries that need no write, and returns the others.
+    private func changed(among batch: ArraySlice<ImportEntry>, _ transfer: Transfer) async -> [ImportEntry] {
+        guard !transfer.hasFailed, let first = batch.first else { return [] }
+        let nodes: [ConcordNode?]
+        do throws(ConcordError) {
+            if batch.count == 1 {
+                nodes = [try await readIfAllowed(first.node)]
+            } else if let read = try await readTogether(batch) {
+                nodes = read
+            } else {
+                return await changed(among: batch.halves.0, transfer) + changed(among: batch.halves.1, transfer)
             }
-        case .file(let file, let node):
-            let value: ConcordValue
-            do {
-                value = try Tool.readFile(file)
-            } catch {
-                transfer.skip(file, error.message)
-                return
+        } catch {
+            transfer.fail(error)
+            return []
+        }
+        return zip(batch, nodes).compactMap { entry, old in
+            // A node with a TTL is written all the same, because that is what keeps it.
+            guard let old, entry.value == nil || old.value == entry.value && old.ttl == nil else { return entry }
+            transfer.add(entry, isUnchanged: true)
+            return nil
+        }
+    }
+
+    /// Returns `nil` if fewer nodes at a time may succeed.
+    private func readTogether(_ batch: ArraySlice<ImportEntry>) async throws(ConcordError) -> [ConcordNode?]? {
+        do {
+            let result = try await client.transaction(then: batch.map { .get($0.node) })
+            return result.valuesOmitted || result.results.count != batch.count ? nil : result.results.map(\.node)
+        } catch {
+            if error.exitCode == .unavailable { throw error }
+            return nil
+        }
+    }
+
+    /// A refused transaction has changed nothing. It is halved until the entry at fault gets an answer of its own.
+    private func write(_ batch: ArraySlice<ImportEntry>, _ transfer: Transfer) async {
+        guard !transfer.hasFailed, let first = batch.first else { return }
+        guard batch.count > 1 else { return await write(first, transfer) }
+        do throws(ConcordError) {
+            let steps = batch.map { TransactionStep.put($0.node, $0.value, if: $0.condition, parents: true) }
+            try await retryIfClientExpired { () throws(ConcordError) in try await client.transaction(then: steps) }
+            for entry in batch { transfer.add(entry) }
+        } catch {
+            guard error.exitCode != .unavailable, !error.outcomeUnknown else { return transfer.fail(error) }
+            await write(batch.halves.0, transfer)
+            await write(batch.halves.1, transfer)
+        }
+    }
+
+    private func write(_ entry: ImportEntry, _ transfer: Transfer) async {
+        do throws(ConcordError) {
+            try await retryIfClientExpired { () throws(ConcordError) in
+                try await client.put(entry.node, entry.value, if: entry.condition, createsParents: true)
             }
-            do throws(ConcordError) {
-                // A node with a TTL is written all the same, because that is what keeps it.
-                if compares, let old = try await readIfAllowed(node), old.value == value, old.ttl == nil {
-                    return transfer.addFile(bytes: value.bytes.count, isUnchanged: true)
-                }
-                try await retryIfClientExpired { () throws(ConcordError) in
-                    try await client.put(node, value, createsParents: true)
-                }
-                transfer.addFile(bytes: value.bytes.count)
-            } catch {
-                handle(error, of: file, transfer)
+            transfer.add(entry)
+        } catch {
+            // A directory's node may predate the import, or another task may have created it as a parent.
+            if entry.value == nil, error.code == .alreadyExists { return transfer.add(entry) }
+            handle(error, of: entry.name, transfer)
+            if !transfer.hasFailed, let parent = ImportEntry(directories: entry.parents) {
+                await write(parent, transfer)
             }
         }
     }
 
     /// Retries a write whose client session expired. Its outcome is unknown, but rewriting the same value is harmless.
-    private func retryIfClientExpired(
-        _ write: () async throws(ConcordError) -> WriteResult
-    ) async throws(ConcordError) {
+    private func retryIfClientExpired<Result>(_ write: () async throws(ConcordError) -> Result)
+        async throws(ConcordError)
+    {
         for _ in 0..<2 {
             do throws(ConcordError) {
                 _ = try await write()
@@ -117,19 +153,16 @@ extension Tool {
     struct FileReadError: Error {
         let message: String
     }
+}
 
-    /// Reads a file, unless it is too large for any cluster to accept.
-    private static func readFile(_ file: String) throws(FileReadError) -> ConcordValue {
-        do {
-            let size = try FileManager.default.attributesOfItem(atPath: file)[.size] as? Int ?? 0
-            guard size <= ToolLimits.fileBytesMax else {
-                throw FileReadError(message: "its size of \(size) bytes exceeds the maximum value size")
-            }
-            return ConcordValue(try Data(contentsOf: URL(fileURLWithPath: file)))
-        } catch let error as FileReadError {
-            throw error
-        } catch {
-            throw FileReadError(message: "it cannot be read: \(reason(error))")
-        }
+extension ArraySlice<ImportEntry> {
+    fileprivate var halves: (Self, Self) { (prefix(count / 2), dropFirst(count / 2)) }
+}
+
+extension Transfer {
+    fileprivate func add(_ entry: ImportEntry, isUnchanged: Bool = false) {
+        for _ in entry.parents { addDirectory() }
+        guard let value = entry.value else { return addDirectory() }
+        addFile(bytes: value.bytes.count, isUnchanged: isUnchanged)
     }
 }

@@ -203,6 +203,7 @@ extension Tool {
     static func reason(_ error: any Error) -> String {
         if let failure = error as? ReadFailure { return failure.reason }
         if let failure = error as? FileReadError { return failure.message }
+        if let failure = error as? AtomicFile.Failure { return failure.description }
         let outer = error as NSError
         let error = outer.userInfo[NSUnderlyingErrorKey] as? NSError ?? outer
         if error.domain == NSPOSIXErrorDomain { return errorText(Int32(clamping: error.code)) }

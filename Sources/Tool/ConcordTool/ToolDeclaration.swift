@@ -52,6 +52,8 @@ package enum ToolDeclaration {
     static let long = Switch("long", short: "l", help: "Show each node's kind, revision, version and child count.")
     static let inFlight = Flag(
         "in-flight", short: "n", .integer(in: 1...1000), default: "32", help: "Maximum number of concurrent requests.")
+    static let batch = Flag(
+        "batch", .integer(in: 1...1000), default: "500", help: "Maximum number of files in one transaction.")
     static let progress = Flag(
         "progress", .choice(of: ["auto", "line", "lines", "none"]), default: "auto",
         help: "How to report progress on standard error: 'line' updates one line in place, 'lines' prints lines "
@@ -222,7 +224,7 @@ package enum ToolDeclaration {
             value of NAME, and DIR/.value holds the value of PATH. A node that already has its file's contents is not \
             written again.
             """,
-        arguments: [directory, path], flags: [inFlight, progress, progressEvery],
+        arguments: [directory, path], flags: [inFlight, batch, progress, progressEvery],
         examples: [
             .init("import ./config /config", "Import a directory"),
             .init("import /usr/share/zoneinfo /zones --in-flight 64", "Use 64 concurrent requests"),

@@ -1,4 +1,5 @@
 import ConcordAPI
+import ConcordBytes
 import ConcordClient
 import ConcordCommandLine
 import Foundation
@@ -28,6 +29,30 @@ extension NodeDocument {
             createRevision: node.createRevision, version: node.version, lease: node.lease,
             childRevision: node.childRevision, childrenCount: node.childrenCount,
             ttlMilliseconds: node.ttl.map { UInt64(clamping: $0.wholeMilliseconds) })
+    }
+}
+
+extension ByteWriter {
+    /// Writes what `ToolJSON` would for a node without its value. `JSONEncoder` takes seconds for a large listing.
+    mutating func writeListed(_ node: ConcordNode) {
+        func write(_ start: StaticString, _ number: UInt64) {
+            writeRaw(start)
+            writeJSONNumber(number)
+        }
+        func write(_ start: StaticString, _ text: String?) {
+            writeRaw(start)
+            if let text { writeJSONStringLossy([UInt8](text.utf8)) } else { writeRaw("null") }
+        }
+        write(#"{"child_revision":"#, node.childRevision)
+        write(#","children_count":"#, node.childrenCount)
+        write(#","create_revision":"#, node.createRevision)
+        write(#","kind":"#, node.kind)
+        write(#","lease":"#, node.lease)
+        write(#","path":"#, node.path)
+        write(#","revision":"#, node.revision)
+        if let ttl = node.ttl { write(#","ttl_ms":"#, UInt64(clamping: ttl.wholeMilliseconds)) }
+        write(#","version":"#, node.version)
+        writeRaw("}")
     }
 }
 
@@ -69,12 +94,6 @@ struct WriteOutput: Encodable {
         case revision, epoch, created, node
         case deletedCount = "deleted_count"
     }
-}
-
-struct ListOutput: Encodable {
-    var path: String
-    var revision: UInt64
-    var nodes: [NodeDocument]
 }
 
 struct TransferOutput: Encodable {

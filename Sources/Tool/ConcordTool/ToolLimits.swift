@@ -4,6 +4,13 @@ enum ToolLimits {
     static let fileBytesMax = 16 << 20
     /// The maximum file name length on Linux (`NAME_MAX`).
     static let fileNameBytesMax = 255
+    /// The files and paths in one transaction of an import. A file above a quarter of this goes alone, unencoded.
+    static let importBatchBytes = 64 << 10
+    /// The transactions of an import, or pages of an export, that are under way at once. This many transactions cross a
+    /// link of 1 Mbit/s within the 3 s of an attempt.
+    static let batchesInFlightMax = 4
+    /// A larger export syncs its file system once, which also waits for the writes of other programs.
+    static let singlySyncedFilesMax = 100
     /// The chunk size for reading input, which is the capacity of a pipe on Linux.
     static let readBytes = 64 << 10
     /// How much of a check command's output is searched for its first line. A reason is shorter still.

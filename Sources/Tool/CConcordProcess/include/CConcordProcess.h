@@ -55,3 +55,6 @@ int concord_command_had_terminal(void);
 
 // Writes the local address that routes to `host` into `text`. No packet is sent to `host`.
 int concord_local_address(const char *host, const char *port, char *text, int capacity);
+
+// Syncs all files of the file system that holds `directory`. Returns 0 or an errno.
+int concord_sync_file_system(const char *directory);

@@ -38,18 +38,46 @@ package struct AtomicFile: Sendable {
 
     /// Creates the temporary file next to `name`, readable only by its owner.
     package init(for name: String) throws(Failure) {
+        try self.init(for: name, partPrefix: name)
+    }
+
+    private init(for name: String, partPrefix: String) throws(Failure) {
         self.name = name
         var random = SystemRandomNumberGenerator()
         let number: UInt64 = random.next()
-        part = "\(name).\(String(number, radix: 16)).part"
+        part = partPrefix + "." + String(number, radix: 16) + ".part"
         // Safe here and below: each string outlives the call that it is passed to.
         descriptor = unsafe open(part, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw Failure(errno) }
     }
 
+    /// Writes a whole file, whose name may be as long as the system allows.
+    /// - Parameter syncs: if false, the caller syncs many files at once.
+    package static func write(_ bytes: [UInt8], to name: String, syncs: Bool) throws(Failure) {
+        let file = try AtomicFile(for: name, partPrefix: directory(of: name))
+        do throws(Failure) {
+            try file.append(bytes)
+            if syncs { try file.check(fsync(file.descriptor)) }
+        } catch {
+            file.discard()
+            throw error
+        }
+        // Safe: each string outlives the call that it is passed to.
+        if systemClose(file.descriptor) == 0, unsafe rename(file.part, name) == 0 { return }
+        let failure = Failure(errno)
+        _ = unsafe unlink(file.part)
+        throw failure
+    }
+
+    /// The result ends with a slash.
+    private static func directory(of name: String) -> String {
+        name.utf8.lastIndex(of: UInt8(ascii: "/")).map { String(decoding: name.utf8[...$0], as: UTF8.self) } ?? "./"
+    }
+
     /// - Returns: `nil` if `name` does not exist or cannot be examined.
     package static func kind(of name: String) -> Kind? {
         var facts = stat()
+        // Safe: the call fills one `stat`, which outlives it.
         guard unsafe lstat(name, &facts) == 0 else { return nil }
         switch facts.st_mode & S_IFMT {
         case S_IFREG: return .regular
@@ -116,8 +144,8 @@ package struct AtomicFile: Sendable {
 
     /// Syncs the parent directory, which makes the rename durable.
     private func synchronizeDirectory() throws(Failure) {
-        let parent = name.lastIndex(of: "/").map { String(name[...$0]) } ?? "."
-        let directory = unsafe open(parent, O_RDONLY | O_CLOEXEC)
+        // Safe: the string outlives the call.
+        let directory = unsafe open(AtomicFile.directory(of: name), O_RDONLY | O_CLOEXEC)
         guard directory >= 0 else { throw Failure(errno) }
         defer { _ = systemClose(directory) }
         try check(fsync(directory))

@@ -89,6 +89,25 @@ package func readOnce(from descriptor: Int32, count: Int) throws(ReadFailure) ->
     }
 }
 
+/// Reads a whole file.
+/// - Returns: the size alone if that exceeds `bytesMax`.
+package func readWhole(_ name: String, bytesMax: Int) throws(ReadFailure) -> (bytes: [UInt8]?, count: Int) {
+    // Safe: the string and the `stat` outlive the calls.
+    let descriptor = unsafe open(name, O_RDONLY | O_CLOEXEC)
+    guard descriptor >= 0 else { throw ReadFailure(reason: errorText(errno)) }
+    defer { close(descriptor) }
+    var facts = stat()
+    guard unsafe fstat(descriptor, &facts) == 0 else { throw ReadFailure(reason: errorText(errno)) }
+    var bytes: [UInt8] = []
+    // The size is only a hint: a file may grow, and those of /proc claim to be empty.
+    while max(Int(facts.st_size), bytes.count) <= bytesMax {
+        let chunk = try readOnce(from: descriptor, count: max(Int(facts.st_size) - bytes.count, 512))
+        if chunk.isEmpty { return (bytes, bytes.count) }
+        bytes += chunk
+    }
+    return (nil, max(Int(facts.st_size), bytes.count))
+}
+
 package func errorText(_ code: Int32) -> String {
     // Safe: the message is valid until this thread's next call to `strerror`, and is copied here.
     unsafe strerror(code).map { unsafe String(cString: $0) } ?? "error \(code)"

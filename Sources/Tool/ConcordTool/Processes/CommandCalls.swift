@@ -19,6 +19,12 @@ enum CommandCalls {
             (Array("\(name)=".utf8) + bytes + [0]).map { CChar(truncatingIfNeeded: $0) })
     }
 
+    /// Returns 0 or an `errno`.
+    static func syncFileSystem(of directory: String) -> Int32 {
+        // Safe: the string outlives the call.
+        unsafe concord_sync_file_system(directory)
+    }
+
     /// Returns the child's exit status, or `nil` while it is running.
     static func ending() -> CommandProcess.Ending? {
         var code: Int32 = 0

@@ -5,7 +5,9 @@ import Testing
     private static let gap = Lookout.gapNanosecondsMax
 
     /// Counts the looks of a thread that finds nothing, if each takes `step`.
-    private func looks(afterWorkAt times: [UInt64], from start: UInt64, step: UInt64 = 100_000) -> Int {
+    private func looks(afterWorkAt times: [UInt64], from start: UInt64, step: UInt64 = Lookout.lookNanoseconds / 3)
+        -> Int
+    {
         var (lookout, now, count) = (Lookout(), start, 0)
         for time in times { lookout.noteWork(at: time) }
         let hasFound = lookout.look(clock: { now }) {

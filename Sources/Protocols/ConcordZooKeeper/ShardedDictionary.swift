@@ -24,8 +24,12 @@ struct ShardedDictionary<Value> {
         }
     }
 
-    /// The keys of one shard that has any.
-    var someKeys: [Key] { shards.last { !$0.isEmpty }.map { Array($0.keys) } ?? [] }
+    /// Removes and returns the contents of one shard that has any.
+    mutating func takeSome() -> [Key: Value] {
+        guard let index = shards.lastIndex(where: { !$0.isEmpty }) else { return [:] }
+        count -= shards[index].count
+        return exchange(&shards[index], with: [:])
+    }
 
     private func shard(of key: Key) -> Int {
         guard shards.count > 1 else { return 0 }

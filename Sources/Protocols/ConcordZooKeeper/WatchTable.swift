@@ -61,7 +61,7 @@ struct WatchTable {
         guard gateway.admits(WatchTable.size(key), of: bytes, on: client.channel) else { throw .quotaExceeded }
         byConnection[connection, default: ShardedDictionary()][key] = present.union(mode)
         let index = mode.rawValue.trailingZeroBitCount
-        if tables[index][key]?.insert(connection) == nil { tables[index][key] = [connection] }
+        tables[index][key].add(connection)
         count += 1
         shares[connection] = client.channel.share
         client.channel.share.take(WatchTable.size(key), of: bytes)
@@ -69,13 +69,20 @@ struct WatchTable {
 
     mutating func remove(_ modes: WatchModes, on key: Key, for connection: UInt64) {
         let present = self.modes(on: key, of: connection)
-        for index in tables.indices where (present.rawValue & modes.rawValue) >> index & 1 == 1 {
-            tables[index][key]?.remove(connection)
-            if tables[index][key]?.isEmpty == true { tables[index][key] = nil }
+        unlist(present.intersection(modes), on: key, for: connection)
+        byConnection[connection]?[key] = present.isSubset(of: modes) ? nil : present.subtracting(modes)
+        forgetIfEmpty(connection)
+    }
+
+    private mutating func unlist(_ modes: WatchModes, on key: Key, for connection: UInt64) {
+        for index in tables.indices where modes.rawValue >> index & 1 == 1 {
+            tables[index][key].drop(connection)
             count -= 1
             shares[connection]?.take(-WatchTable.size(key), of: bytes)
         }
-        byConnection[connection]?[key] = present.isSubset(of: modes) ? nil : present.subtracting(modes)
+    }
+
+    private mutating func forgetIfEmpty(_ connection: UInt64) {
         guard byConnection[connection]?.isEmpty == true else { return }
         byConnection[connection] = nil
         shares[connection] = nil
@@ -98,9 +105,10 @@ struct WatchTable {
 
     /// - Returns: the number of paths whose watches were removed.
     private mutating func removeSome(of connection: UInt64) -> Int {
-        let keys = byConnection[connection]?.someKeys ?? []
-        for key in keys { remove(.all, on: key, for: connection) }
-        return keys.count
+        let some = byConnection[connection]?.takeSome() ?? [:]
+        for (key, modes) in some { unlist(modes, on: key, for: connection) }
+        forgetIfEmpty(connection)
+        return some.count
     }
 
     /// Returns the connections that have one of `modes` on `key`, and uses up their one-shot watches among these. A
@@ -124,4 +132,16 @@ struct WatchTable {
     }
 
     private static func size(_ key: Key) -> Int { key.bytes.count + ZooKeeperLimits.watchBytes }
+}
+
+/// A missing set counts as empty, so that a change looks its key up only once.
+extension Optional<Set<UInt64>> {
+    fileprivate mutating func add(_ connection: UInt64) {
+        if self?.insert(connection) == nil { self = [connection] }
+    }
+
+    fileprivate mutating func drop(_ connection: UInt64) {
+        self?.remove(connection)
+        if self?.isEmpty == true { self = nil }
+    }
 }

@@ -15,6 +15,8 @@ struct CatalogIndex: Sendable {
     private(set) var troubled = OrderedIndex<OwnedRecord>()
     /// The stored keys of the nodes in maintenance, and of the machines that are absent.
     private(set) var troubledNodes = OrderedIndex<OwnedRecord>()
+    /// Leads from the name of a node in lower case and a zero to the stored key of each of its sessions.
+    private(set) var sessions = OrderedIndex<OwnedRecord>()
 
     mutating func count(_ body: Body, _ summary: InstanceSummary, origin: ConsulOrigin?, by step: Int) {
         let (key, fields) = (body.key.bytes, summary.fields(in: body))
@@ -26,6 +28,14 @@ struct CatalogIndex: Sendable {
         let digest = SipHash128.hash(shown.bytes)
         byTags.count([UInt8](atMost: 16) { $0.write(digest) }, key, by: step)
         if summary.status != .passing || summary.isDraining { troubled.count([], key, by: step) }
+    }
+
+    mutating func count(session body: Body, by step: Int) {
+        var reader = ByteReader(body.bytes, in: body.valueRange)
+        guard let document = try? ConsulSession(decoding: &reader).document,
+            let node = TrustedJSON(document)[Array("Node".utf8)].string
+        else { return }
+        sessions.count(node.folded + [0], body.key.bytes, by: step)
     }
 
     mutating func count(node body: Body, by step: Int) {

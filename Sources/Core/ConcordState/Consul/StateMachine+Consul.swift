@@ -121,6 +121,7 @@ extension Tree {
     @inline(never) mutating func countHidden(_ body: Body, by step: Int) {
         lockDelays.count(body, by: step)
         silentMachines.count(body, by: step)
+        if ConsulSpace(of: body.bytes) == .session { services.catalog.count(session: body, by: step) }
         if body.isCatalogNode { services.catalog.count(node: body, by: step) }
     }
 

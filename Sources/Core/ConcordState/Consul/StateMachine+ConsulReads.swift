@@ -68,6 +68,20 @@ extension StateMachine {
         try tree.decodeNodes(startingWith: ConsulSpace.session.stored([]), &budget, \.consulSession)
     }
 
+    package func consulSessions(on node: [UInt8], _ budget: inout StepBudget) throws(StepBudgetExceeded)
+        -> [StoredConsulSession]
+    {
+        var found: [StoredConsulSession] = []
+        try tree.services.catalog.sessions.forEach(startingWith: node.folded + [0], &budget) { record, budget in
+            guard let stored = tree.nodes.record(record.target), let session = stored.consulSession else { return true }
+            try budget.spend(StateLimits.extraStepsPerView + stored.body.bytes.count / StateLimits.comparedBytesPerStep)
+            // A name with a zero would otherwise match a part of a longer key.
+            if record.prefix.count == node.count + 1 { found.append(session) }
+            return true
+        }
+        return found
+    }
+
     // MARK: The catalog
 
     package func consulNode(_ name: [UInt8]) -> ConsulNode? {

@@ -11,7 +11,9 @@ extension Tree {
         var found: [EtcdKeyValue] = []
         var count: UInt64 = 0
         var isCounted = false
-        if !read.isCountOnly || read.range.isSingle {
+        if past == nil, read.wantsLastKeys {
+            found = try last(read.limit, in: read.range, &budget)
+        } else if !read.isCountOnly || read.range.isSingle {
             var comparedBytes = 0
             isCounted = try forEach(in: read.range, at: past, &budget) { entry in
                 count += 1
@@ -83,6 +85,19 @@ extension Tree {
         }
     }
 
+    /// Returns the last keys of a range in order, and one more if there is one.
+    private func last(_ limit: Int64, in range: EtcdRange, _ budget: inout StepBudget) throws(StepBudgetExceeded)
+        -> [EtcdKeyValue]
+    {
+        var (found, bound, lower) = ([EtcdKeyValue](), range.upper, Key(range.lower))
+        while found.count <= limit, let node = nodes.last(before: bound), node.body.sharedKey >= lower {
+            try budget.spend(StateLimits.stepsPerNode + node.keyCount / StateLimits.comparedBytesPerStep)
+            found.append(node.keyValue)
+            bound = node.body.key.bytes
+        }
+        return found.reversed()
+    }
+
     /// Undoes the events of a key that came after `past`, newest first.
     private func rewind(_ current: EtcdKeyValue?, from last: UInt64, to past: UInt64, _ budget: inout StepBudget)
         throws(StepBudgetExceeded) -> EtcdKeyValue?
@@ -138,6 +153,10 @@ extension Body {
 }
 
 extension EtcdRead {
+    fileprivate var wantsLastKeys: Bool {
+        limit > 0 && target == .key && order == .descending && !hasBounds && !isCountOnly && !range.isSingle
+    }
+
     fileprivate func admits(_ entry: EtcdKeyValue) -> Bool {
         func isWithin(_ revision: UInt64, _ low: Int64, _ high: Int64) -> Bool {
             revision >= low && (high == 0 || revision <= high)

@@ -4,6 +4,7 @@ import ConcordGateway
 import ConcordModel
 import ConcordReplica
 import ConcordState
+import ConcordText
 
 // The routes under /v1/session. A session is a lease with a hidden node.
 
@@ -68,18 +69,16 @@ extension ConsulCall {
         let id = try namedSession()
         read(
             IndexedRead(subject: .session(id.lease), right: Right(.leases, .read)) { state, budget in
-                ConsulReply(.array(try state.consulSession(id).map { [try $0.json(&budget)] } ?? []))
+                try Filter.none.reply(state.consulSession(id).map { [$0] } ?? [], &budget) { $0.write(into: &$1) }
             })
     }
 
     func listSessions(on node: [UInt8]?) {
         read(
-            IndexedRead(subject: .sessions, right: Right(.leases, .read)) { [node = node?.folded] state, budget in
-                let listed = try state.consulSessions(&budget).compactMap { session -> [UInt8]? in
-                    let json = try session.json(&budget)
-                    return node == nil || json["Node"].string?.folded == node ? json.encoded : nil
-                }
-                return try Filter.none.reply(listed, &budget) { $1.writeRaw($0) }
+            IndexedRead(subject: .sessions, right: Right(.leases, .read)) { state, budget in
+                let sessions =
+                    try node.map { try state.consulSessions(on: $0, &budget) } ?? state.consulSessions(&budget)
+                return try Filter.none.reply(sessions, &budget) { $0.write(into: &$1) }
             })
     }
 }
@@ -127,10 +126,14 @@ private func nodeChecks(_ named: [[UInt8]], in fields: Fields) throws(ConsulRepl
 }
 
 extension StoredConsulSession {
-    fileprivate func json(_ budget: inout StepBudget) throws -> GoJSON {
-        let index = GoJSON(Revision(id.lease.rawValue).consulIndex)
-        return GoJSON.object([("ID", GoJSON(id.text))] + (try GoJSON(stored: session.document, &budget)).members)
-            .adding(["CreateIndex": index, "ModifyIndex": index])
+    fileprivate func write(into writer: inout ByteWriter) {
+        writer.write(#"{"ID":"#, string: Array(id.text.utf8))
+        if !TrustedJSON(session.document).isEmpty {
+            writer.writeRaw(",")
+            writer.writeRaw(session.document.dropFirst().dropLast())
+        }
+        let revision = Revision(id.lease.rawValue)
+        CatalogIndexes(created: revision, modified: revision).writeEnd(into: &writer)
     }
 }
 
@@ -153,8 +156,11 @@ extension ConsulSessionID {
 
 extension UInt128 {
     var uuid: String {
-        var digits = Array(HexadecimalText.text(self).utf8)
-        for position in [20, 16, 12, 8] { digits.insert(UInt8(ascii: "-"), at: position) }
-        return digits.text
+        var writer = ByteWriter(capacity: 36)
+        for position in 0..<16 {
+            if position == 4 || position == 6 || position == 8 || position == 10 { writer.write(UInt8(ascii: "-")) }
+            writer.writeHexadecimal(UInt8(truncatingIfNeeded: self >> (120 - 8 * position)))
+        }
+        return writer.bytes.text
     }
 }

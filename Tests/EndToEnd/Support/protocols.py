@@ -206,7 +206,7 @@ class ZooKeeper(Connection):
         while (packet := self.take(int.from_bytes(self.take(4))))[:4] == encode(-1):
             pass
         error = int.from_bytes(packet[12:16], signed=True)
-        return Answer(not error, b"error %d" % error)
+        return Answer(not error, b"error %d" % error if error else packet)
 
 
 class DNS(Connection):
@@ -214,8 +214,9 @@ class DNS(Connection):
         self.socket.sendall(len(request.body).to_bytes(2) + request.body)
 
     def receive(self) -> Answer:
-        code = self.take(int.from_bytes(self.take(2)))[3] & 15
-        return Answer(not code, b"code %d" % code)
+        packet = self.take(int.from_bytes(self.take(2)))
+        code = packet[3] & 15
+        return Answer(not code, b"code %d" % code if code else packet)
 
 
 def port_flags(member: Member, dns_port: int) -> Sequence[str]:

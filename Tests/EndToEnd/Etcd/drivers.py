@@ -1,4 +1,6 @@
 """Builds the Go programs in Drivers against Debian's etcd client, and runs them."""
+from pathlib import Path
+
 from clusters import ETCD_DIRECTORY, HERE, install_etcd
 from launcher import PROGRAMS, ROOT, run, shown
 from packages import needs
@@ -11,9 +13,13 @@ def install() -> None:
     install_etcd()
 
 
+def build_package(source: Path, program: Path) -> None:
+    run("env", "--chdir", source, "GO111MODULE=off", "GOPATH=/usr/share/gocode", "GOFLAGS=", "CGO_ENABLED=0",
+        "go", "build", "-o", program, ".")
+
+
 def build(name: str) -> None:
-    run("env", "--chdir", HERE / "Drivers" / name, "GO111MODULE=off", "GOPATH=/usr/share/gocode", "GOFLAGS=",
-        "CGO_ENABLED=0", "go", "build", "-o", BUILD / name, ".")
+    build_package(HERE / "Drivers" / name, BUILD / name)
 
 
 def drive(name: str, *words: str) -> bool:

@@ -1,6 +1,6 @@
-"""Measures writes, linearizable reads and the memory of a million keys beside etcd 3.5, with etcd's Go client.
+"""Measures writes and linearizable reads beside etcd 3.5, with etcd's Go client.
 
-Words: [--seconds N] [--rounds N] [--keys N] [--headline]
+Words: [--seconds N] [--rounds N] [--headline]
 """
 import drivers
 

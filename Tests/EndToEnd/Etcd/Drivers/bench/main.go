@@ -1,8 +1,7 @@
 // Bench measures three members of etcd 3.5 and of Concord through etcd's Go client, with their durable defaults.
 //
 // Rates are medians of rounds that alternate between the two. Clients share eight connections to the leader, and use
-// 1,000 keys with values of 64 bytes. Memory is that of the largest member of a fresh cluster, after keys of 256 bytes
-// were each written once. A missed goal is reported, and only a failed request makes the program fail.
+// 1,000 keys with values of 64 bytes. A missed goal is reported, and only a failed request makes the program fail.
 package main
 
 import (
@@ -22,32 +21,23 @@ var kinds = []cluster.Kind{cluster.Etcd, cluster.Concord}
 
 func main() {
 	seconds := flag.Float64("seconds", 3, "how long a round lasts")
-	rounds := flag.Int("rounds", 3, "the rounds of each load; 0 measures only the memory")
-	keys := flag.Int("keys", 1_000_000, "the keys whose memory is measured; 0 measures only the rates")
+	rounds := flag.Int("rounds", 3, "the rounds of each load")
 	headline := flag.Bool("headline", false, "measure only two rates: with TLS and tokens, and Concord's API too")
 	flag.Parse()
 	// The client shares the processors with the servers, so it collects garbage rarely.
 	debug.SetGCPercent(800)
 	cluster.Main(func() error {
-		if flag.NArg() > 0 || *seconds <= 0 {
-			return errors.New("usage: bench [--seconds N] [--rounds N] [--keys N] [--headline]")
+		if flag.NArg() > 0 || *seconds <= 0 || *rounds < 1 {
+			return errors.New("usage: bench [--seconds N] [--rounds N] [--headline]")
 		}
-		if *headline && (*rounds < 1 || *seconds != math.Trunc(*seconds)) {
-			return errors.New("--headline needs whole seconds and at least one round")
+		if *headline && *seconds != math.Trunc(*seconds) {
+			return errors.New("--headline needs whole seconds")
 		}
 		fmt.Printf("three members and the client share %d processors\n", runtime.NumCPU())
 		if *headline {
 			return compareHeadline(*rounds, time.Duration(*seconds)*time.Second)
 		}
-		if *rounds > 0 {
-			if err := compareRates(*rounds, time.Duration(*seconds*float64(time.Second))); err != nil {
-				return err
-			}
-		}
-		if *keys > 0 {
-			return compareMemory(*keys)
-		}
-		return nil
+		return compareRates(*rounds, time.Duration(*seconds*float64(time.Second)))
 	})
 }
 

@@ -10,12 +10,12 @@ import (
 
 const MiB = 1 << 20
 
-// Memory holds a process's resident bytes. Anonymous leaves out mapped files, such as etcd's database.
-type Memory struct{ Resident, Anonymous, Peak int64 }
+// Memory holds a process's resident bytes.
+type Memory struct{ Resident, Peak int64 }
 
 // Memory returns the largest of each figure among the members.
 func (c *Cluster) Memory() (most Memory) {
-	figures := map[string]*int64{"VmRSS:": &most.Resident, "RssAnon:": &most.Anonymous, "VmHWM:": &most.Peak}
+	figures := map[string]*int64{"VmRSS:": &most.Resident, "VmHWM:": &most.Peak}
 	for _, member := range c.Members {
 		content, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", member.process.Pid))
 		words := strings.Fields(string(content))

@@ -260,7 +260,7 @@ let package = Package(
             "ConcordDrivers",
             [
                 "ConcordGateway", "ConcordAPI", "ConcordHTTP", "ConcordLinux", "ConcordReplica", "ConcordStorage",
-                "ConcordRaft", "ConcordModel", "ConcordBytes", "ConcordText",
+                "ConcordRaft", "ConcordModel", "ConcordBytes", "ConcordText", "ConcordState",
             ]),
         module(
             "ConcordAgent",

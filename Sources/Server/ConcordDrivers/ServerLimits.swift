@@ -124,6 +124,15 @@ package enum ServerLimits {
     /// How long the input of a closed connection is still read, so that the client gets its last response.
     static let lingerMilliseconds: UInt64 = 1000
 
+    /// The streams of all multiplexed connections, enough for the waits of both APIs. Further ones need a connection each.
+    static let multiplexedStreamsMax = 16_000
+    /// The streams of a connection take turns while it has this much unsent, so that a large response delays no other for long.
+    static let multiplexedOutputBytesMax = 128 << 10
+    static let multiplexedFramesPerTurn = 64
+    static let multiplexSweepMilliseconds: UInt64 = 1000
+    /// How long a multiplexed connection may have no stream. Agents use it for half as long.
+    static let multiplexIdleMilliseconds: UInt64 = 60_000
+
     /// The DNS connections over TCP.
     package static let dnsConnectionsMax = 128
     package static let dnsDatagramsPerTurn = 128

@@ -55,8 +55,11 @@ final class Ingress {
             return port
         }
 
-        serve("http", http, on: listener, connectionsMax: ConnectionLimits.connectionsMax).acceptsHTTP2 =
-            configuration.servesEtcd
+        let clientPort = serve("http", http, on: listener, connectionsMax: ConnectionLimits.connectionsMax)
+        clientPort.acceptsHTTP2 = configuration.servesEtcd
+        let multiplexPort = MultiplexPort(http, on: clientPort)
+        ports.append(multiplexPort)
+        http.upgrade = multiplexPort.upgrade
         try addDNS(configuration, beside: listener, log: log)
 
         let zooKeeper = all.zooKeeper

@@ -37,6 +37,15 @@ extension HTTPFrontEnd {
         return true
     }
 
+    /// - Returns: whether the connection has gone over to another protocol (RFC 9110 §7.8).
+    @inline(never) func passUpgrade(_ request: HTTPRequest, on connection: ServedConnection) -> Bool {
+        guard request.headers.mayContain("upgrade"), request.keepAlive, routes.allowsSender(of: request),
+            upgrade?(request, connection.channel) == true
+        else { return false }
+        retire(connection)
+        return true
+    }
+
     /// - Returns: whether the guest has taken a health check with parameters, of which Concord's own have none.
     @inline(never) func passProbe(_ request: HTTPRequest, on connection: ServedConnection) -> Bool {
         request.hasQuery && Endpoints.isHealthCheck(request) && pass(request, on: connection)

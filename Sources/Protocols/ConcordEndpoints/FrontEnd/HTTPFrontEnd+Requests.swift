@@ -45,6 +45,7 @@ extension HTTPFrontEnd {
         }
         if let service { return pass(request, to: service, route: route, on: connection) }
         if route == otherRoute, passForAgents(request, on: connection) || pass(request, on: connection) { return }
+        if route == otherRoute, passUpgrade(request, on: connection) { return }
         connection.request.acceptsGzip = request.headers.mayContain("accept-encoding") && request.headers.acceptsGzip
         connection.request.principal = principal(of: request, on: connection)
         gateway.attribute(connection.channel, to: connection.request.principal)

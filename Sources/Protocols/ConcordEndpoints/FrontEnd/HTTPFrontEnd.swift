@@ -1,7 +1,7 @@
 import ConcordAPI
 import ConcordBytes
 package import ConcordGateway
-import ConcordHTTP
+package import ConcordHTTP
 package import ConcordModel
 package import ConcordReplica
 package import ConcordState
@@ -25,6 +25,8 @@ package final class HTTPFrontEnd: FrontEnd {
     }
     /// Consul's API, which agents pass on to this port.
     package var serviceOfAgents: (any HTTPService)?
+    /// Returns whether another front end has taken the channel over, for a request with the header `Upgrade`.
+    package var upgrade: ((HTTPRequest, Channel) -> Bool)?
     package let watches: WatchHub<WatchedSubject>
     let gateway: Gateway
     let metrics: RequestMetrics

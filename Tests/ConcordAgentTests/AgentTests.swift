@@ -52,6 +52,23 @@ import Testing
         #expect(try lines.map { try passed("GET \($0)").guardsLock } == [true, true, false, false])
     }
 
+    @Test func `only a wait that names what its caller knows is shared`() throws {
+        func shared(_ target: String, isConsul: Bool) throws -> UInt64? {
+            try passed("GET \(target)", isConsul: isConsul).sharedWait
+        }
+        let consul = ["index=5&wait=2s", "index=5", "index=5&wait=10m", "index=5&wait=1d", "index=0&wait=2s"]
+        #expect(try consul.map { try shared("/v1/kv/a?\($0)", isConsul: true) } == [2000, 300_000, 300_000, nil, nil])
+        let native = ["after=5&wait=2s", "wait=2s", "after=5", "after=5&wait=2s&watch", "after=5&wait=0s"]
+        #expect(try native.map { try shared("/v1/kv/a?\($0)", isConsul: false) } == [2000, nil, nil, nil, nil])
+        #expect(try passed("PUT /v1/kv/a?index=5").sharedWait == nil)
+    }
+
+    @Test func `a member is not asked to compress what the agent may read or share`() throws {
+        let onward = try passed("GET /v1/kv/a", headers: "Accept-Encoding: gzip\r\nAccept: */*\r\n")
+            .onward(anonymousToken: nil)
+        #expect(String(decoding: onward.headers, as: UTF8.self) == "Accept: */*\r\n")
+    }
+
     private func response(_ status: Int, bytes: Int = 1) -> ServiceResponse {
         ServiceResponse(status: status, headers: [], body: [UInt8](repeating: 1, count: bytes))
     }

@@ -1,6 +1,20 @@
 package enum AgentLimits {
-    /// Each connection has a thread and another descriptor. Further ones wait in the kernel's queue.
-    package static let connectionsMax = 2048
+    /// The connections of callers. A further one takes the place of an idle one, or else waits in the kernel's queue.
+    package static let connectionsMax = 4096
+    /// The requests that wait for a change leave an eighth of the connections to others.
+    package static func waitsMax(among connections: Int) -> Int { connections - connections / 8 }
+    /// The descriptors that connections leave to ports, files and checks.
+    package static let ownDescriptors = 256
+    /// A connection keeps its place this long after it has opened or been used, so that its request can arrive.
+    package static let graceMilliseconds: UInt64 = 250
+    /// The input that is read ahead of a request in progress. It has room for the largest head.
+    package static let inputBytesMax = 64 << 10
+    /// A body up to this size is copied behind its head, which saves a send.
+    package static let copiedBytesMax = 16 << 10
+    /// How often the timeouts of the connections are checked.
+    package static let sweepMilliseconds: UInt64 = 1000
+    /// Timers fire together at most this often, because finding them takes a pass over all.
+    package static let timerMilliseconds: UInt64 = 10
     /// The DNS queries over UDP that wait for a member. Further ones are answered from the cache, or fail.
     package static let datagramsMax = 128
     package static let idleConnectionMilliseconds: UInt64 = 120_000
@@ -12,10 +26,20 @@ package enum AgentLimits {
     static let survivorMilliseconds: UInt64 = 1500
     /// That of an import, the largest request of a member.
     package static let bodyBytesMax = 16 << 20
+    /// Callers of one wait share an answer up to this size, which holds the largest of Consul's values.
+    package static let sharedBytesMax: UInt64 = 1 << 20
+    /// Consul's default and longest `wait`. No longer wait is shared.
+    static let sharedWaitMillisecondsMax: UInt64 = 300_000
+    /// How much earlier than by the agent's clock a member may end a wait, besides the drift.
+    static let waitSlackMilliseconds: UInt64 = 10
+    /// What a member may send ahead on a multiplexed connection, for all streams together and for one.
+    package static let streamedBytesMax = 4 << 20
+    package static let windowBytesMax = 256 << 10
 
     /// Covers the TLS handshake on a link with a round trip of 300 ms.
     package static let connectMilliseconds: UInt64 = 2000
     /// The connections to a member that are kept for later requests. A member closes them after a minute or more.
+    /// While as many are in use, further requests of callers are multiplexed.
     package static let spareConnectionsMax = 4
     package static let spareMilliseconds: UInt64 = 30_000
     /// What each member gets for one of the agent's own requests, except for renewals.

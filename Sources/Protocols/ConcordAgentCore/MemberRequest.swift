@@ -44,14 +44,24 @@ package struct MemberRequest: Sendable {
 
     /// The same lookup for a member that has no leader, which answers at once from its own state.
     package var allowingStale: MemberRequest {
+        replacing(
+            ["index", "hash", "wait", "after", "consistency", "stale", "cached"],
+            with: target.starts(with: MachineHeader.consulPrefix.utf8) ? "stale" : "consistency=local")
+    }
+
+    /// The same request with another time to wait.
+    package func waiting(for milliseconds: UInt64) -> MemberRequest {
+        replacing(["wait"], with: "wait=\(milliseconds)ms")
+    }
+
+    private func replacing(_ names: [StaticString], with last: String) -> MemberRequest {
         let parts = target.split(separator: UInt8(ascii: "?"), maxSplits: 1)
-        let waiting: [StaticString] = ["index", "hash", "wait", "after", "consistency", "stale", "cached"]
         let kept = parts.dropFirst().flatMap { $0.split(separator: UInt8(ascii: "&")) }.filter { parameter in
-            !waiting.contains(where: parameter.prefix { $0 != UInt8(ascii: "=") }.equals)
+            !names.contains(where: parameter.prefix { $0 != UInt8(ascii: "=") }.equals)
         }
         var request = self
         request.target = Array(parts[0]) + "?".utf8 + kept.flatMap { Array($0) + "&".utf8 }
-        request.target += (target.starts(with: MachineHeader.consulPrefix.utf8) ? "stale" : "consistency=local").utf8
+        request.target += last.utf8
         return request
     }
 }
@@ -113,10 +123,11 @@ extension ServiceResponse {
 }
 
 extension HTTPHeaders {
-    /// These describe one connection (RFC 9110 §7.6.1), or only the agent may send them.
+    /// These describe one connection (RFC 9110 §7.6.1), or only the agent may send them. An agent reads, keeps and
+    /// shares bodies, so it asks for none that is compressed.
     private static let ownNames: [StaticString] = [
         "connection", "content-length", "expect", "host", "keep-alive", "origin", "te", "transfer-encoding", "upgrade",
-        "concord-machine",
+        "concord-machine", "accept-encoding",
     ]
 
     /// The header lines that a proxy passes on. The parser has put the names into lower case, and some scripts mind that.

@@ -60,6 +60,26 @@ package struct PassedRequest: Sendable {
         return stated == 0 ? .max : stated ?? .max
     }
 
+    /// Whether a member may hold the request for long: it waits for a change or a lock, or gets a stream.
+    package var mayWait: Bool {
+        guard !isConsul else { return request.method == .get && waitsForChange }
+        return has("wait", "watch", "follow") || request.path.equals("/v1/watch")
+            || request.method == .post && isBelow("/v1/locks/")
+    }
+
+    /// For how many milliseconds it waits, if equal requests may share that. Such a request names the index, hash or revision
+    /// that its caller knows, so sending it later misses nothing.
+    package var sharedWait: UInt64? {
+        guard request.method == .get, request.body.isEmpty, waitsForChange else { return nil }
+        guard isConsul || has("after") && !has("watch", "follow") else { return nil }
+        let longest = AgentLimits.sharedWaitMillisecondsMax
+        guard let text = parameters.first(where: { $0.name.equals("wait") })?.whole.dropFirst(5) else { return longest }
+        // Consul knows no days.
+        guard let stated = DurationText.milliseconds(text), !text.contains(UInt8(ascii: "d")) else { return nil }
+        if (1...longest).contains(stated) { return stated }
+        return isConsul ? longest : nil
+    }
+
     /// Takes the agent's own findings into a stale answer about the health of its services.
     package func corrected(_ stale: ServiceResponse, by standing: AgentStanding) -> ServiceResponse {
         guard isConsul else { return stale }

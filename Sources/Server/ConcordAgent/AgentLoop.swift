@@ -7,19 +7,19 @@ internal import ConcordProbe
 internal import ConcordServiceFiles
 internal import Synchronization
 
-/// Connects an `AgentCore` to the machine. Its thread never blocks on a member, a file or a name server: each call and
-/// each command has a thread that posts the result.
+/// Connects an `AgentCore` to the machine. Its thread never blocks on a member, a file or a name server: the main thread
+/// makes its calls, and each command has a thread that posts the result.
 final class AgentLoop: Sendable {
     let wakeup: Wakeup
     private let configuration: AgentConfiguration
     private let settings: AgentCore.Settings
-    private let link: ClusterLink
+    private let link: Mailbox<LinkOrder>
     private let log: Logger
     private let inputs: Mailbox<AgentInput>
     private let published: Mutex<AgentStanding>
     private let throttle = Mutex(LogThrottle(intervalMilliseconds: AgentLimits.complaintMilliseconds))
 
-    init(_ configuration: AgentConfiguration, _ link: ClusterLink, log: Logger) throws(SystemError) {
+    init(_ configuration: AgentConfiguration, link: Mailbox<LinkOrder>, log: Logger) throws(SystemError) {
         self.configuration = configuration
         self.link = link
         self.log = log
@@ -41,32 +41,25 @@ final class AgentLoop: Sendable {
 
     func post(_ input: AgentInput) { inputs.post(input) }
 
+    func post(_ batch: [AgentInput]) { inputs.post(batch) }
+
     /// - Parameter prober: signals `wakeup`.
     func run(_ prober: Prober) -> Never {
         var core = AgentCore(settings, seed: SystemRandom.uint64())
-        var member = link.current
         while true {
             let now = SystemClock.boottimeMilliseconds()
             for input in inputs.takeAll() { core.step(input, now: now) }
             for (id, result) in prober.takeResults() { core.step(.checked(id, result), now: now) }
-            if exchange(&member, with: link.current) != member { core.step(.memberChanged, now: now) }
             let effects = core.endTurn(now: now)
             published.withLock { [standing = core.standing] in $0 = standing }
-            if let members = effects.members { link.follow(members.compactMap(MemberURL.init)) }
+            if let members = effects.members { link.post(.follow(members.compactMap(MemberURL.init))) }
             for notice in effects.notices { write(notice) }
-            for call in effects.calls { start(call) }
+            link.post(effects.calls.map(LinkOrder.call))
             for (id, work) in effects.checks { start(work, id, prober) }
             // The wait does not count the time that the machine sleeps.
             let deadline = min(effects.nextDeadline, now + AgentLimits.retryMilliseconds)
             _ = wakeup.wait(milliseconds: Int32(deadline - min(deadline, now)))
         }
-    }
-
-    private func start(_ call: AgentCall) {
-        let thread = try? Thread.start(name: "call") { [self] in
-            post(.answered(call.id, link.call(call.request, call.terms)))
-        }
-        if let thread { thread.detach() } else { post(.answered(call.id, .failure(.unsent("no thread is left")))) }
     }
 
     private func start(_ work: AgentChecks.Work, _ id: ProbeID, _ prober: Prober) {

@@ -49,7 +49,7 @@ final class FleetLink {
         }
     }
 
-    /// Like a thread, it looks several times a second whether the answer is still worth waiting for.
+    /// Like a real agent, it looks several times a second whether the answer is still worth waiting for.
     private func ask(
         _ member: Int, _ request: MemberRequest, while isWanted: @escaping () -> Bool,
         then finish: @escaping (Result<HTTPResponse, LinkFailure>) throws -> Void

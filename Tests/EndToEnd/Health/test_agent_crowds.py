@@ -96,6 +96,7 @@ def main() -> None:
     equal_waits(agent, member)
     own_times(agent, member)
     unread_streams(agent, member)
+    odd_callers(agent)
     few_places(Agent(member.url, *flags, descriptors=512), member)
     plain = Member("plain").start().at_highest_level()
     malformed_frames(plain)
@@ -181,6 +182,28 @@ def unread_streams(agent: Agent, member: Member) -> None:
     for watch in watches:
         watch.close()
     gauge_becomes(member, "watches", 0)
+
+
+def odd_callers(agent: Agent) -> None:
+    for number in range(30):
+        agent.put(f"bulk/{number:02}", f"{number:<400000}")
+    # The second is a wait, and so takes a stream.
+    slow = [agent.send(agent.consul, f"/v1/kv/bulk/?recurse{query}") for query in ("", "&index=1")]
+    until(lambda: readable(slow) == 2, "the answers begin")
+    time.sleep(0.5)
+    for connection in slow:
+        values = [base64.b64decode(entry["Value"]).strip() for entry in answer(connection).json]
+        equal(values, [b"%d" % number for number in range(30)], "the answer to a caller that has paused")
+
+    head = f" HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {token('admin')}\r\n"
+    with connect(agent.consul) as connection:
+        connection.sendall(f"PUT /v1/kv/piped{head}Expect: 100-continue\r\nContent-Length: 3\r\n\r\n".encode())
+        check(connection.recv(100).startswith(b"HTTP/1.1 100"), "the agent has not asked for the body")
+        connection.sendall(f"oneGET /v1/kv/piped?raw&index=1{head}\r\nGET /v1/kv/none{head}\r\nnonsense\r\n".encode())
+        text = connection.makefile().read()
+    equal(re.findall(r"HTTP/1.1 (\d+)", text), ["200", "200", "404", "400"], "the answers to pipelined requests")
+    check("oneHTTP" in text, "a pipelined read has missed the write before it")
+    agent.check_lean("callers that pause or pipeline")
 
 
 def few_places(agent: Agent, member: Member) -> None:

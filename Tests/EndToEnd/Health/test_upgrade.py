@@ -27,6 +27,9 @@ def main() -> None:
         for machine, session in sessions.items():
             is_held = machine.ask("PUT", f"{CONSUL}/v1/kv/{machine.name}?acquire={session}").json
             equal(is_held, True, f"the lock of '{machine.name}' {when}")
+            key = f"{CONSUL}/v1/kv/{machine.name}"
+            waited = machine.ask("GET", f"{key}?index={machine.ask('GET', key).headers['x-consul-index']}&wait=50ms")
+            equal(waited.json[0]["Session"], session, f"a blocked query at '{machine.name}' {when}")
             equal(sorted(machine.passing("web")), ["new", "old"], f"the list at '{machine.name}' {when}")
             instance = f"{NATIVE}/v1/services/own/{machine.name}"
             body = {"lease": "none", "address": machine.host, "port": 1, "checks": [{"name": "c", "report": True}]}

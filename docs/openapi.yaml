@@ -71,6 +71,7 @@ info:
 
     **HTTP.** Members support HTTP/1.1 with keep-alive and pipelining, and HTTP/1.0 with one request per connection.
     Streams have `X-Accel-Buffering: no`; in HTTP/1.0 they end with the connection.
+    A listing of 16 KiB or more is compressed for a request with `Accept-Encoding: gzip`, unless it hardly shrinks.
     Bodies use `Content-Length` or `chunked` encoding and are limited to 1,114,112 bytes regardless of the settings,
     or 4 MiB for a transaction or an import.
     `Host` must be an IP address, `localhost` or a name configured on the member. A request with an `Origin` other than

@@ -40,6 +40,26 @@ import Testing
         }
     }
 
+    @Test func `a thread whose looks find nothing looks rarely, until they pay again`() {
+        var (lookout, now) = (Lookout(), UInt64(1))
+        func rounds(findingAt success: Int) -> Int {
+            (0..<4 * Lookout.trialGap).count { _ in
+                for _ in 0..<2 { lookout.noteWork(at: now) }
+                var count = 0
+                _ = lookout.look(clock: { now }) {
+                    now += Lookout.lookNanoseconds / 3
+                    count += 1
+                    return count == success
+                }
+                return count > 0
+            }
+        }
+        #expect(rounds(findingAt: 9) == 5)
+        #expect(rounds(findingAt: 2) == 4)
+        _ = rounds(findingAt: 2)
+        #expect(rounds(findingAt: 2) == 4 * Lookout.trialGap)
+    }
+
     @Test func `a thread looks only briefly, even if the clock stands still`() {
         #expect(looks(afterWorkAt: [0, 1], from: 1) == 3)
         #expect(looks(afterWorkAt: [0, 1], from: 1, step: 0) == Lookout.looksMax)

@@ -40,6 +40,32 @@ private struct Entry: IndexedRecord, Equatable {
     }
 
     @Test(arguments: 0..<Sweep.size(UInt64(4), short: 2))
+    func `a scan visits its range, without what it skips`(seed: UInt64) {
+        var random = SeededRandom(seed: seed)
+        func drawKey() -> [UInt8] { (0..<random.below(7)).map { _ in [0, 1, 0x2F, 0xFE, 0xFF][Int(random.below(5))] } }
+        let keys = Set((0..<2000).map { _ in drawKey() }).sorted { $0.lexicographicallyPrecedes($1) }
+        var index = OrderedIndex<Entry>()
+        for key in keys { index.append(Entry(keyBytes: key)) }
+        for round in 0..<60 {
+            let (lower, upper) = (Array(drawKey().prefix(round % 4)), drawKey())
+            var scan =
+                round % 3 == 0 ? RangeScan(index, startingWith: lower) : RangeScan(index, from: lower, before: upper)
+            var expected = keys.filter {
+                round % 3 == 0
+                    ? $0.starts(with: lower)
+                    : !$0.lexicographicallyPrecedes(lower) && $0.lexicographicallyPrecedes(upper)
+            }[...]
+            while let key = expected.popFirst() {
+                #expect(scan.next()?.keyBytes == key, "seed \(seed)")
+                guard random.chance(percent: 5), case let prefix = key.prefix(Int(random.below(5))) else { continue }
+                scan.skip(past: prefix)
+                expected = expected.drop { $0.starts(with: prefix) }
+            }
+            #expect(scan.next() == nil, "seed \(seed)")
+        }
+    }
+
+    @Test(arguments: 0..<Sweep.size(UInt64(4), short: 2))
     func `appending and removing ranges match a sorted array`(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let inOrder = seed % 2 == 0

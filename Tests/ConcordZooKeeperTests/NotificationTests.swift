@@ -25,6 +25,17 @@ import Testing
         #expect(harness.frontEnds[harness.follower].watchesCount == 0)
     }
 
+    @Test func `a list that is kept for other clients follows every change of the children`() {
+        let client = harness.connect(at: harness.follower)
+        func listing() -> [UInt8] { harness.call(client, .read(.getChildren, "/a"))?.body ?? [] }
+        func has(_ name: String) -> Bool { listing().contains(Array(name.utf8)) }
+        for number in 0..<20 { put("/a/child-\(number)") }
+        #expect(has("child-7") && has("child-7"))
+        harness.apply(.delete(DeleteOperation(key: Key(text: "/a/child-7"))))
+        put("/a/other-7")
+        #expect(!has("child-7") && has("other-7"))
+    }
+
     @Test func `many notifications are copied into the buffer only after a send, and still precede the next reply`() {
         let client = harness.connect(at: harness.leader)
         _ = harness.call(client, .path(.addWatch, "/", 1))

@@ -13,10 +13,15 @@ package struct Lookout: Sendable {
     package static let batchBytes = 16 << 10
     /// For how long such a batch ends the looking. Under load, small ones come in between.
     package static let batchNanoseconds: UInt64 = 20_000_000
+    /// A thread whose looks mostly find nothing tries only one in this many.
+    package static let trialGap = 8
 
     private var restsUntil: UInt64 = 0
     private var lastWork: UInt64?
     private var expectsUntil: UInt64 = 0
+    /// The recent looks that found work after a wait, less those that found none. It stays within `trialGap` of zero.
+    private var balance = 0
+    private var skipped = 0
 
     package init() {}
 
@@ -32,15 +37,23 @@ package struct Lookout: Sendable {
 
     /// Calls `finds` until it is true or the time is up, and lets other threads run in between.
     /// - Returns: false if the thread should sleep.
-    package func look<Failure>(
+    package mutating func look<Failure>(
         clock: () -> UInt64 = SystemClock.monotonicNanoseconds, _ finds: () throws(Failure) -> Bool
     ) throws(Failure) -> Bool {
-        let end = min(expectsUntil, clock() + Lookout.lookNanoseconds)
-        for _ in 0..<Lookout.looksMax {
+        let start = clock()
+        guard start < expectsUntil else { return false }
+        skipped = (skipped + 1) % Lookout.trialGap
+        guard balance >= 0 || skipped == 0 else { return false }
+        let end = min(expectsUntil, start + Lookout.lookNanoseconds)
+        for count in 0..<Lookout.looksMax {
+            if try finds() {
+                if count > 0 { balance = min(balance + 1, Lookout.trialGap) }
+                return true
+            }
             guard clock() < end else { break }
-            if try finds() { return true }
             concord_yield()
         }
+        balance = max(balance - 1, -Lookout.trialGap)
         return false
     }
 }

@@ -48,6 +48,20 @@ def check_an_index_is_one_above_the_revision(members: Members) -> None:
     equal(Caller(members[1]).index("kv/first"), revision(members[0]) + 1, "the index of the newest key")
 
 
+def check_nodes_wake_only_their_readers(members: Members) -> None:
+    def register(node: str, port: int) -> None:
+        writer.call("PUT", "catalog/register", {"Node": node, "Address": "10.9.0.1",
+                                                "Service": {"Service": "placed", "Port": port}})
+
+    writer = Caller(members[0])
+    for name in "own", "other":
+        register(name, 80)
+    own = ["catalog/node/own", "catalog/node-services/OWN", "health/node/own"]
+    wakes(members[1], own, lambda: register("own", 81), lambda: register("other", 81))
+    wakes(members[1], own, lambda: writer.call("PUT", "catalog/deregister", {"Node": "own", "ServiceID": "placed"}))
+    wakes(members[1], ["catalog/nodes"], lambda: register("third", 80), lambda: register("other", 82))
+
+
 def check_keys_wake_only_their_readers(members: Members) -> None:
     def noise() -> None:
         for key in ("app", "app0", "APP/key"):

@@ -15,7 +15,6 @@ LISTS_ALL = "it returns every record of its kind"
 COPIES_ALL = "it returns the whole state"
 TESTS_ALL = "any record may match, and no index can foresee the test"
 SORTS_ALL = "keys are indexed only by name, so any other order needs them all"
-RESUMES_RANGE = "the history has an index for one key, and none for a range"
 SUMS_ALL = "it adds up the keys that it describes"
 
 
@@ -96,7 +95,8 @@ def concord_reads(state: State) -> Iterator[Read]:
     yield get(node, "own-late", "?wait=1m&after=OLD", b"own-late-value")
     yield get(node, "wide", "?children")
     yield get(node, "wide", "?children&recursive&limit=5", b"other")
-    yield get(node, "wide", "?children&recursive&limit=5&revision=OLD")
+    yield get(node, "wide", "?children&recursive&limit=5&revision=OLD",
+              scans="it passes the keys that were created since")
     yield get(node, "other/0", "?children&count", b"count")
     yield get(node, "wide", "?children&recursive&count", b"count", scans=SUMS_ALL)
     yield Read(f"concord HEAD {node}", "", http("HEAD /v1/kv/own/0"), b"\r\n\r\n", streams=True)
@@ -110,9 +110,8 @@ def concord_reads(state: State) -> Iterator[Read]:
 
     yield get("/v1/watch", query="?path=/own&scope=subtree&initial", holds=b"synced", streams=True)
     yield get("/v1/watch", query="?path=/wide&scope=children&initial", holds=b"synced", streams=True)
-    for scope, reason in ("node", ""), ("subtree", RESUMES_RANGE):
-        yield get("/v1/watch", query=f"?path=/own-late&scope={scope}&after=OLD", holds=b"own-late-value", streams=True,
-                  scans=reason)
+    for scope in "node", "subtree":
+        yield get("/v1/watch", query=f"?path=/own-late&scope={scope}&after=OLD", holds=b"own-late-value", streams=True)
     yield get("/v1/watch", query="?path=/&scope=subtree&initial", holds=b"synced", streams=True, scans=LISTS_ALL)
     watches = [{"id": "a", "path": "/own-late", "after": state.old_revision}]
     yield Read("concord POST /v1/watch", "", http("POST /v1/watch", {"watches": watches}), b"own-late-value",
@@ -219,9 +218,9 @@ def etcd_reads(state: State) -> Iterator[Read]:
     yield call("txn", "that compares a prefix", (1, message((1, 1), (3, b"/wide/"), (64, b"/wide0"), (4, 0))),
                holds=b"", scans=TESTS_ALL)
     start = (3, state.old_etcd_revision + 1)
-    for form, end, reason in ("of a key", b"", ""), ("of a prefix", b"/own-latf", RESUMES_RANGE):
+    for form, end in ("of a key", b""), ("of a prefix", b"/own-latf"):
         yield call("watch", form, (1, message((1, b"/own-late"), (2, end), start)), holds=b"own-late-value",
-                   streams=True, scans=reason)
+                   streams=True)
 
     yield call("leaseTimeToLive", "", (1, OWN_ETCD_LEASE), (2, 1))
     yield call("leaseKeepAlive", "", (1, OWN_ETCD_LEASE), holds=b"")

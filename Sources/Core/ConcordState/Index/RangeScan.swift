@@ -2,7 +2,7 @@ import ConcordBytes
 
 /// Visits the records of a range of keys in order, and can skip ahead. It looks for the end of the range once in a leaf,
 /// so a step compares no keys. It reads the index as it was when the scan began.
-struct RangeScan<Record: IndexedRecord> {
+package struct RangeScan<Record: IndexedRecord> {
     private let index: OrderedIndex<Record>
     /// The first key after the range; `nil` if there is none.
     private let upper: [UInt8]?
@@ -13,13 +13,13 @@ struct RangeScan<Record: IndexedRecord> {
     /// The lower bound of the next leaf; `nil` if the range ends in this one.
     private var following: [UInt8]?
 
-    init(_ index: OrderedIndex<Record>, from lower: [UInt8], before upper: [UInt8]?) {
+    package init(_ index: OrderedIndex<Record>, from lower: [UInt8], before upper: [UInt8]?) {
         self.index = index
         self.upper = upper
         enter(lower)
     }
 
-    init(_ index: OrderedIndex<Record>, startingWith prefix: [UInt8]) {
+    package init(_ index: OrderedIndex<Record>, startingWith prefix: [UInt8]) {
         self.init(index, from: prefix, before: prefix[...].afterAllExtensions)
     }
 
@@ -31,14 +31,14 @@ struct RangeScan<Record: IndexedRecord> {
         if position >= end, let following { enter(following) }
     }
 
-    @inline(__always) mutating func next() -> Record? {
+    @inline(__always) package mutating func next() -> Record? {
         guard let record = current else { return nil }
         advance()
         return record
     }
 
     /// Passes all keys that start with `prefix`, and those before them.
-    mutating func skip(past prefix: ArraySlice<UInt8>) {
+    package mutating func skip(past prefix: ArraySlice<UInt8>) {
         guard let key = prefix.afterAllExtensions else {
             following = nil
             return position = end

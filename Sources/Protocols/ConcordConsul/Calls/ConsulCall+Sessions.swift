@@ -58,7 +58,7 @@ extension ConsulCall {
             guard let stored = state.consulSession(id) else { throw gone }
             submit(.keepAlive(KeepAlive(leases: [id.lease], renews: true))) { [self] result throws(ConsulReply) in
                 guard case .leases(let renewals) = result, case .renewed = renewals.first?.status else { throw gone }
-                respond(ConsulReply(.array([StepBudget.without(stored.json)])))
+                respond(StepBudget.without { try Filter.none.reply([stored], &$0) { $0.write(into: &$1) } })
             }
         }
         // The leader judges the renewal, so it need not wait until this member has the latest entries.

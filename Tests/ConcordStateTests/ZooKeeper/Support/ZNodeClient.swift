@@ -1,3 +1,4 @@
+import ConcordBytes
 import ConcordModel
 import ConcordState
 import Testing

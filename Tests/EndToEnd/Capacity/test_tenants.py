@@ -109,5 +109,9 @@ def full_state(cluster: Cluster, hog: Tenant, other: Tenant) -> None:
     locks = [other.etcd("other/lock", b"", lease), other.consul(f"other/lock?acquire={session}", b""),
              other.zookeeper("other/lock", b"", EPHEMERAL)]
     equal(locks, [None] * 3, "the locks of etcd, Consul and ZooKeeper")
+    # Kazoo makes the path of a new lock from plain nodes.
+    steps = [other.zookeeper("other/new", b""), other.zookeeper("other/new/path", b""),
+             other.zookeeper("other/new/path/lock", b"", EPHEMERAL)]
+    equal(steps, [None] * 3, "a lock on a new path")
     check(gauge(cluster.members[1], "concord_findings") > 0, "the metrics have no finding")
     print("in a full state, locks work in every protocol, and the doctor names the owner")

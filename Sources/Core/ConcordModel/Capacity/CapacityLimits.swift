@@ -3,6 +3,8 @@ package enum CapacityLimits {
     package static let featureLevel: UInt16 = 5
     /// From this level on, pools have shares, and a write is judged by its net effect. See docs/internals/decisions/0060.
     package static var sharesFeatureLevel: UInt16 { 6 }
+    /// From this level on, the path of a ZooKeeper lock can be made in a full state.
+    package static let lockPathsFeatureLevel: UInt16 = 7
 
     /// The highest limit, which stands for none in a `Room`. JSON's numbers are exact well beyond it.
     package static let bytesMax: UInt64 = 1 << 50

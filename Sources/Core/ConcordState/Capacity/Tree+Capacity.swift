@@ -2,14 +2,17 @@ import ConcordModel
 
 // Refuses growth beyond the limits of the state and beyond the quotas.
 
-/// How far a change may go beyond the limits of the state, in halves of the reserve.
+/// How far a change may go beyond the limits of the state, in quarters of the reserve.
 enum Reserve: UInt64 {
     case none = 0
+    /// A new znode without data. Some of ZooKeeper's lock recipes make their path of these. They stay, so they must leave
+    /// room for the locks themselves.
+    case quarter = 1
     /// A small node that a lease owns, or a container. The locks of etcd, ZooKeeper and Consul are made of these, but so
     /// is other data, which must not use up the reserve.
-    case half = 1
+    case half = 2
     /// A lease, a claim on a lock, a schedule, a machine or a service instance.
-    case whole = 2
+    case whole = 4
 
     init(bodyBytes: Int, isTransient: Bool) {
         self = isTransient && bodyBytes <= CapacityLimits.reservedNodeBytesMax ? .half : .none
@@ -38,7 +41,7 @@ enum Reserve: UInt64 {
         guard self != .none, change.featureLevel >= CapacityLimits.featureLevel else { throw refusal }
         let whole = pool == .reserveBytes ? Reserve.bytes(beyond: limit) : Reserve.nodes(beyond: limit)
         let shared = pool == .reserveBytes ? change.sender.stateBytesMax : change.sender.stateNodesMax
-        guard size <= max(limit + whole * rawValue / 2, shared) else { throw refusal.naming(pool) }
+        guard size <= max(limit + whole * rawValue / 4, shared) else { throw refusal.naming(pool) }
     }
 }
 

@@ -112,9 +112,14 @@ extension Tree {
         try checkKeyAndValue(stored, valueCount: value?.count ?? 0, settings)
         let size = Body.size(key: stored, value: value, lease: lease, attributes: attributes)
         let location = nodes.find(stored.bytes)
+        var reserve = Reserve(bodyBytes: size, lease: lease, attributes)
+        if reserve == .none, location == nil, value?.isEmpty != false, size <= CapacityLimits.reservedNodeBytesMax,
+            change.featureLevel >= CapacityLimits.lockPathsFeatureLevel
+        {
+            reserve = .quarter
+        }
         try checkWrite(
-            of: stored, from: location.map { nodes[$0].body.bytes.count }, to: size,
-            reserve: Reserve(bodyBytes: size, lease: lease, attributes), settings, change)
+            of: stored, from: location.map { nodes[$0].body.bytes.count }, to: size, reserve: reserve, settings, change)
         if let location {
             replace(location, stored, value: value, lease: lease, attributes: attributes, change)
         } else {

@@ -9,7 +9,7 @@ extension StateScenario {
         try must(.raiseFeatureLevel(fork(25) ? CapacityLimits.featureLevel : ModelLimits.featureLevel))
         let writes = try reserveWrites()
         let limit = draw([1, 2]) * 327_680 as UInt64
-        for (write, halves) in writes {
+        for (write, quarters) in writes {
             let growth = try aside {
                 let before = state.stateBytes
                 try require(!isRefused(write), "\(write) fails")
@@ -19,42 +19,45 @@ extension StateScenario {
             let isLenient = state.featureLevel < CapacityLimits.sharesFeatureLevel && write == attachMachine()
             for excess in [0, isLenient ? 9 : 1] as [UInt64] {
                 try aside {
-                    try fill(to: limit + halves * limit / 32 - growth + excess, inRoom: limit / 5 * 8)
+                    try fill(to: limit + quarters * limit / 64 - growth + excess, inRoom: limit / 5 * 8)
                     try expect(
                         isRefused(write), excess > 0, "whether \(write) is refused at \(state.stateBytes) of \(limit)")
                 }
             }
         }
         guard includes(30) else { return }
-        for count in [1023, 1024, 1055, 1056, 1087, 1088] as [UInt64] {
+        for count in [1023, 1024, 1039, 1040, 1055, 1056, 1087, 1088] as [UInt64] {
             while state.nodesCount < count { try must(put("/\(state.nodesCount)")) }
-            for (write, halves) in writes where aside({ !isRefused(write) && state.nodesCount > count }) {
+            for (write, quarters) in writes where aside({ !isRefused(write) && state.nodesCount > count }) {
                 try aside {
                     try setRoom(1024 * 384)
                     try expect(
-                        isRefused(write), count >= 1024 + 32 * halves, "whether \(write) is refused at \(count) nodes")
+                        isRefused(write), count >= 1024 + 16 * quarters, "whether \(write) is refused at \(count) nodes"
+                    )
                 }
             }
         }
     }
 
-    /// Each write adds at most one node, and may take so many halves of the reserve.
-    private func reserveWrites() throws -> [(write: Operation, halves: UInt64)] {
+    /// Each write adds at most one node, and may take so many quarters of the reserve.
+    private func reserveWrites() throws -> [(write: Operation, quarters: UInt64)] {
         let (lease, attachment) = (try grant(), try openSession())
         for operation in [.etcd(.grant(id: 7, seconds: 5)), Operation.consul(createConsulSession(4000))] {
             try must(operation)
         }
         let session = ConsulSessionID(lease: LeaseID(state.revision.rawValue), secret: 5)
         let hasShares = state.featureLevel >= CapacityLimits.sharesFeatureLevel
+        let hasPaths = state.featureLevel >= CapacityLimits.lockPathsFeatureLevel
         func consul(_ verb: ConsulStep.Verb, _ count: Int) -> Operation {
             .consul(.transaction([ConsulStep(verb, [1], value: filler(count), session: session)]))
         }
-        func create(isEphemeral: Bool = false, _ lifetime: NodeLifetime? = nil) -> Operation {
-            let node = ZNodeCreation(key: path("/z"), value: nil, isEphemeral: isEphemeral, lifetime: lifetime)
+        func create(value: [UInt8]? = nil, isEphemeral: Bool = false, _ lifetime: NodeLifetime? = nil) -> Operation {
+            let node = ZNodeCreation(key: path("/z"), value: value, isEphemeral: isEphemeral, lifetime: lifetime)
             return .zooKeeper(.write(SessionWrite(attachment: attachment, identities: [], requests: [[.create(node)]])))
         }
         let plain = [
-            put("/p"), put("/p", 0, lifetime(.ttl, 9000)), etcd(.put(EtcdPut([1], []))), consul(.set, 0), create(),
+            put("/p"), put("/p", 0, lifetime(.ttl, 9000)), etcd(.put(EtcdPut([1], []))), consul(.set, 0),
+            create(value: [1]),
             .topic(.publish(path("/q"), [])), .pathGuard(.set(path("/g"), lock: path("/l"))),
         ]
         // These are a byte larger than the largest that may use the reserve.
@@ -72,8 +75,8 @@ extension StateScenario {
             .consul(createConsulSession(4000)), register(instance("web"), lease: lease), register(instance("db")),
             .consul(registerWithConsul("3")), attachMachine(),
         ]
-        return (plain + large).map { ($0, 0) } + leased.map { ($0, 1) } + vital.map { ($0, 2) }
-            + [(startRun(lease), hasShares ? 2 : 0)]
+        return (plain + large).map { ($0, 0) } + leased.map { ($0, 2) } + vital.map { ($0, 4) }
+            + [(startRun(lease), hasShares ? 4 : 0), (create(), hasPaths ? 1 : 0)]
     }
 
     func checkGrowingKeys() throws {

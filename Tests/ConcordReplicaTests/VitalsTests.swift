@@ -50,6 +50,18 @@ import Testing
         #expect(harness.state.room.diskBytes >> 28 == 3)
     }
 
+    @Test mutating func `without a limit, the state may grow until the machine is really full`() {
+        for member in 0..<3 { machines[member].memoryBytes = 200 << 20 }
+        pass()
+        #expect(harness.state.setting(.stateBytesMax) == 200 << 20)
+        machines[follower].residentBytes = 180 << 20
+        pass()
+        #expect(harness.state.room.memoryBytes == Vitals.room(inMemory: 200 << 20))
+        machines[follower].residentBytes = 160 << 20
+        pass()
+        #expect(harness.state.setting(.stateBytesMax) == 200 << 20)
+    }
+
     @Test mutating func `the smallest memory sets the room, also while that member is away`() {
         let small = follower
         limit(small, toMebibytes: 256)

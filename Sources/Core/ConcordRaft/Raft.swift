@@ -177,13 +177,15 @@ package struct Raft: Sendable {
     }
 
     /// Appends `payload` to the log if this member leads.
-    package mutating func propose(_ payload: [UInt8], kind: EntryKind = .commands) -> ProposeResult {
+    package mutating func propose(
+        _ payload: [UInt8], kind: EntryKind = .commands, uncommittedBytesMax: Int = RaftLimits.uncommittedBytesMax
+    ) -> ProposeResult {
         guard role == .leader else { return .notLeader }
         guard leaderState.transfer == nil else { return .transferring }
         precondition(payload.count <= RaftLimits.payloadBytesMax, "a proposal exceeds the maximum entry size")
         let bytes = payload.count + Entry.overheadBytes
         let waiting = leaderState.uncommittedBytes
-        guard waiting == 0 || waiting + bytes <= RaftLimits.uncommittedBytesMax else { return .overloaded }
+        guard waiting == 0 || waiting + bytes <= uncommittedBytesMax else { return .overloaded }
         return .accepted(index: appendAsLeader(payload, kind: kind), term: term)
     }
 

@@ -63,6 +63,7 @@ extension Replica {
     private mutating func advanceState() {
         if lockWaits.isSettling { settlePostponedClaims() }
         if !backlog.isEmpty { applyBacklog() }
+        if writes.knowsCostlyWrites { writes.follow(applied: appliedIndex, now: now) }
         let hasChanged = exchange(&followedStateVersion, with: stateVersion) != stateVersion
         if hasChanged { followHiddenLeases() }
         startTrackingLeases()

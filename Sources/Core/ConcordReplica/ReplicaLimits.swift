@@ -26,6 +26,19 @@
     /// The same for large ones, in multiples of the time that the quorum took. Half a link needs one, but that time leaves
     /// out what the sockets took at once.
     static let laggardRoundsMax: UInt64 = 3
+    /// The steps that costly writes may have in the log without being applied: about 50 ms. A single one may take more.
+    package static let tailSteps = 1_000_000
+    /// A write that takes this many steps is costly. All requests that a member admits stay near `tailSteps` below it.
+    package static let costlySteps = 2000
+    /// A search that nobody has measured counts as at most this much, so that four can be under way.
+    static let guessedStepsMax = tailSteps / 4
+    /// A step takes about 50 ns.
+    package static let stepsPerMillisecond = 20_000
+    /// While a voter lags, costly writes rest for this many times as long as they took.
+    static let laggardRestFactor: UInt64 = 8
+    static let restMillisecondsMax: UInt64 = 1000
+    /// How long a member remembers what a caller's writes took, after the last of them.
+    static let costMemoryMilliseconds: UInt64 = 10_000
     /// What one caller's keep-alives may have on the way to the leader, counted by their answers: about 1,000 single
     /// ones, or 0.35 s at 3 Mbit/s.
     static let keepAliveBytesPerCaller = 128 << 10

@@ -81,8 +81,6 @@ package enum StateLimits {
     static var knownCallersBits: UInt64 { 10 }
     /// A request with more checks gets one index for all roles of its caller.
     static let unindexedChecksMax = 128
-    /// An etcd transaction with more reads and comparisons of single keys is applied within a budget, like a range.
-    static let unbudgetedLookupsMax = 16
     package static let countedKeysPerStep: UInt64 = 8
     /// What the reads of an etcd transaction may return beyond all keys once. Each takes 56 bytes until it is sent.
     package static let etcdReturnedKeysMax = 200_000

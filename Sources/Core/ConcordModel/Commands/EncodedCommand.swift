@@ -10,6 +10,9 @@ package struct EncodedCommand: Equatable, Sendable {
     /// Whether the leader has more to do than to append it.
     package let concernsProposer: Bool
     package let needsDiskSpace: Bool
+    package let searches: Bool
+    /// The first byte of the operation's encoding.
+    package let kind: UInt8
     /// The feature level that must be active at this command's log position.
     package let formatFeatureLevel: UInt16
     /// The feature level that a build must support to apply this command.
@@ -37,6 +40,8 @@ package struct EncodedCommand: Equatable, Sendable {
         isLeaderOnly = command.operation.isLeaderOnly || command.requiredEpoch != nil
         concernsProposer = command.operation.concernsProposer
         needsDiskSpace = command.operation.needsDiskSpace
+        searches = command.operation.searches
+        kind = command.operation.kindByte
         formatFeatureLevel = command.formatFeatureLevel
         requiredFeatureLevel = command.requiredFeatureLevel
         extraWork = command.operation.extraWork + command.operation.readReserve

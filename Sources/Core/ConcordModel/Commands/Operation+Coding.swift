@@ -86,7 +86,7 @@ extension Operation {
         }
     }
 
-    private var kindByte: UInt8 {
+    var kindByte: UInt8 {
         switch self {
         case .put: 1
         case .createSequential: 2

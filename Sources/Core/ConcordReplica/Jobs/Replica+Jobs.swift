@@ -67,6 +67,7 @@ extension Replica {
     /// Tells of an entry whose state has become the replica's.
     mutating func report(_ applied: AppliedEntry, of entry: Entry) {
         advanceAppliedIndex(to: entry)
+        for (habit, steps) in applied.costs { writes.charge(habit, steps: steps, now: now) }
         for (command, outcome) in applied.outcomes {
             report(outcome, of: command, isOwn: command.isFrom(record.id, boot: record.boot))
         }

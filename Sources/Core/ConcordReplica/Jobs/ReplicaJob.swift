@@ -56,9 +56,12 @@ package struct ReplicaJobResult: Sendable {
 
     let id: UInt64
     let product: Handover<Product>
+    /// What an entry has taken, by which the simulator lets time pass.
+    package let stepsTaken: Int
 
     fileprivate init(id: UInt64, _ product: consuming Product) {
         self.id = id
+        stepsTaken = if case .applied(let applied) = copy product { applied.stepsTaken } else { 0 }
         self.product = Handover(product)
     }
 }
@@ -78,9 +81,8 @@ struct EntryWork: Sendable {
     func run(turnSteps: Int) -> AppliedEntry? {
         var applied = AppliedEntry(state: state)
         applied.state.turnStepsLeft = turnSteps
-        run(&applied)
+        run(&applied, countsWrites: false)
         guard applied.state.turnStepsLeft >= 0 else { return nil }
-        applied.stepsTaken = turnSteps - applied.state.turnStepsLeft
         applied.state.turnStepsLeft = StepBudget.unlimited
         return applied
     }
@@ -89,20 +91,31 @@ struct EntryWork: Sendable {
         var applied = AppliedEntry(state: state)
         // The replica has reported these from its own state.
         applied.state.dropUnreportedChanges()
-        run(&applied)
+        // Any limit has the searches counted.
+        applied.state.turnStepsLeft = StepBudget.unlimited - 1
+        run(&applied, countsWrites: true)
+        applied.state.turnStepsLeft = StepBudget.unlimited
         applied.listsChanges = applied.state.unreportedChangesCount <= listedChangesMax
         if !applied.listsChanges { applied.state.dropUnreportedChanges() }
         return applied
     }
 
-    private func run(_ applied: inout AppliedEntry) {
+    /// - Parameter countsWrites: whether the commands' steps include their writes, which are few in a trial.
+    private func run(_ applied: inout AppliedEntry, countsWrites: Bool) {
         applied.state.beginEntry(epoch: epoch, clock: clock)
         for command in commands where applied.state.turnStepsLeft >= 0 {
             let isOwn = command.isFrom(own.member, boot: own.boot)
-            guard let outcome = isOwn ? applied.state.apply(command) : applied.state.applyUnanswered(command) else {
-                continue
+            let before = (steps: applied.state.turnStepsLeft, events: applied.state.eventCounts().made)
+            let counted = countsWrites ? applied.state.estimatedChanges(of: command, limit: listedChangesMax) : 0
+            if let outcome = isOwn ? applied.state.apply(command) : applied.state.applyUnanswered(command) {
+                applied.outcomes.append((command, outcome))
             }
-            applied.outcomes.append((command, outcome))
+            let changes = countsWrites ? max(counted, Int(applied.state.eventCounts().made - before.events)) : 0
+            let steps = before.steps - applied.state.turnStepsLeft + changes * StateLimits.stepsPerNode
+            applied.stepsTaken += steps
+            guard steps >= ReplicaLimits.costlySteps, command.origin != nil else { continue }
+            let guess = state.guessedSteps(of: command.operation, limit: ReplicaLimits.costlySteps)
+            applied.costs.append((WriteHabit(of: EncodedCommand(command), guessedSteps: guess), steps))
         }
         applied.state.endEntry()
         applied.changesCount = max(commands.count, Int(applied.state.eventsMade - state.eventsMade))
@@ -115,6 +128,8 @@ struct AppliedEntry: Sendable {
     var outcomes: [(command: Command, outcome: Outcome)] = []
     var changesCount = 0
     var stepsTaken = 0
+    /// The clients' commands that were costly.
+    var costs: [(habit: WriteHabit, steps: Int)] = []
     /// False if the changed locks and topics were too many to list, so that any of them may have changed.
     var listsChanges = true
 }

@@ -25,8 +25,10 @@ extension Replica {
         guard command.formatFeatureLevel <= state.featureLevel else {
             return reply(request, .outcome(unsupportedOutcome))
         }
+        let guess = command.searches ? guessedSteps(of: operation) : 0
         let write = PendingWrite(request: request, deadline: deadline, command: command)
-        if !writes.append(write, bytesMax: pendingWriteBytesMax) { reply(request, .failed(.overloaded)) }
+        guard writes.append(write, bytesMax: pendingWriteBytesMax) else { return reply(request, .failed(.overloaded)) }
+        if guess > 0 || writes.knowsCostlyWrites { writes.holdIfCostly(isOwn: true, guessedSteps: guess, now: now) }
     }
 
     /// A write gets its sequence number when it is queued.
@@ -68,6 +70,7 @@ extension Replica {
             if let command = writes[sequence]?.command { add(command, to: &batch, &origins, isDiskFull: isFull) }
         }
         if !origins.isEmpty { propose(batch, of: origins) }
+        if writes.knowsCostlyWrites { writes.proposed(through: consensus?.lastIndex ?? .zero) }
     }
 
     /// - Parameter isDiskFull: whether to reject commands that need disk space.
@@ -100,7 +103,8 @@ extension Replica {
     }
 
     private mutating func propose(_ batch: consuming CommandBatch, of origins: [Origin]) {
-        let result = raft?.propose(batch.payload()) ?? .notLeader
+        let bytesMax = writes.bytesMax
+        let result = raft?.propose(batch.payload(), uncommittedBytesMax: bytesMax) ?? .notLeader
         proposals.proposedBatch(result)
         if leaseExpiry.hasUnproposedEvictions { leaseExpiry.proposedEvictions(result) }
         switch result {
@@ -127,7 +131,9 @@ extension Replica {
         else { return }
         // The sender has applied a feature level increase that this member has not. It will retry.
         guard command.formatFeatureLevel <= state.featureLevel else { return refuse(origin, .notAppended) }
-        if let reason = writes.append(forwarded: command) { refuse(origin, reason) }
+        if let reason = writes.append(forwarded: command) { return refuse(origin, reason) }
+        let guess = command.searches ? guessedSteps(of: command.decoded.operation) : 0
+        if guess > 0 || writes.knowsCostlyWrites { writes.holdIfCostly(isOwn: false, guessedSteps: guess, now: now) }
     }
 
     /// Rejects all forwarded writes when this member cannot propose them.

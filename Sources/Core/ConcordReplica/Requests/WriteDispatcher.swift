@@ -5,9 +5,10 @@ import ConcordRaft
 /// Decides when each write is sent to the leader, and holds the writes that followers have forwarded to this member.
 ///
 /// Invariants:
-/// - An unsent write is in `held`, or at or after `nextToSend`, or else `retryAt` is set, so no write is forgotten.
+/// - An unsent write is in `held` or `costly`, or at or after `nextToSend`, or else `retryAt` is set, so no write is forgotten.
 /// - A write with no unsettled send is in no log, so only such a write may fail as having had no effect.
-/// - `forwardedBytes` is the total size of the followers' writes in `forwarded` and `held`.
+/// - `forwardedBytes` is the total size of the followers' writes in `forwarded` and `held`, and `costlyBytes` of those
+///   in `costly`.
 struct WriteDispatcher: Sendable {
     /// The followers' writes, and the sequences of this member's.
     typealias Taken = (forwarded: [EncodedCommand], own: [UInt64])
@@ -27,12 +28,18 @@ struct WriteDispatcher: Sendable {
     private var forwardedBytes = 0
     /// The writes that did not fit into an earlier turn's allowance.
     private var held = FairQueue<Held>()
+    /// The writes that wait for room in the log's unapplied tail.
+    private var costly = CostlyWrites<Held>()
+    private var costlyBytes = 0
     /// The latest origin of each follower while writes are held, which tells what it no longer waits for.
     private var latestOrigins: [UInt128: Origin] = [:]
     /// The size in a batch of the writes that were appended since writes were last sent.
     private var newBytes = 0
     /// Whether earlier writes may be due too.
     private var isRewound = false
+
+    /// The limit of this member's writes, of its followers', and of its uncommitted entries. It follows the memory.
+    var bytesMax = ReplicaLimits.waitingBytesMax
 
     init(firstSequence: UInt64) {
         table = WriteTable(first: firstSequence)
@@ -49,7 +56,8 @@ struct WriteDispatcher: Sendable {
     var nextDeadline: UInt64 { retryAt ?? .max }
 
     /// Whether a write of this member may be due to be sent, or a follower's waits.
-    var hasUnsent: Bool { nextToSend < table.end || !forwarded.isEmpty || holdsBack }
+    var hasUnsent: Bool { nextToSend < table.end || !forwarded.isEmpty || holdsAny }
+    private var holdsAny: Bool { holdsBack || costly.count > 0 }
     var holdsBack: Bool { !held.isEmpty }
     var holdsSmall: Bool { held.hasSmall }
     /// The size of the new and the forwarded writes, which the next proposal will probably have.
@@ -59,7 +67,7 @@ struct WriteDispatcher: Sendable {
 
     /// - Returns: false if there is no room for the write.
     mutating func append(_ write: consuming PendingWrite, bytesMax: Int) -> Bool {
-        guard table.bytes + write.command.waitingBytes <= write.command.room(within: bytesMax),
+        guard table.bytes + write.command.waitingBytes <= write.command.room(within: min(bytesMax, self.bytesMax)),
             table.span < ReplicaLimits.writesSpanMax
         else {
             return false
@@ -78,20 +86,22 @@ struct WriteDispatcher: Sendable {
         for sequence in sequences where table[sequence]?.deadline ?? 0 <= time {
             if let write = table.remove(sequence) { removed.append(write) }
         }
-        if holdsBack { dropObsolete() }
+        if holdsAny { dropObsolete() }
         return removed
     }
 
     /// Returns the writes to send now, and holds the others. This member's are marked as sent, and get their origins.
     mutating func take(_ allowance: WritePacer.Allowance, member: MemberID, boot: UInt64, now: UInt64) -> Taken {
-        let taken: Taken
+        var taken: Taken
         let dueBytesMax = forwardedBytes + (isRewound ? table.bytes : newBytes)
         if !holdsBack, allowance.small, allowance.large, dueBytesMax <= allowance.bytes {
-            taken = (takeForwarded(), takeDueSequences(now: now))
+            taken = (exchange(&forwarded, with: []), takeDueSequences(now: now))
+            forwardedBytes = 0
         } else {
             hold(takeDueSequences(now: now))
             taken = release(allowance)
         }
+        if costly.count > 0 { releaseCostly(allowance, into: &taken, now: now) }
         let done = table.done
         for sequence in taken.own {
             let origin = Origin(member: member.rawValue, boot: boot, sequence: sequence, done: done)
@@ -135,7 +145,7 @@ struct WriteDispatcher: Sendable {
 
     /// Forgets the writes of clients that have gone, if they are in no log and would only burden a full link.
     mutating func abandon(_ requests: Set<RequestID>) {
-        guard holdsBack else { return }
+        guard holdsAny else { return }
         for sequence in sequences {
             guard let write = table[sequence], write.isHeld, write.unsettledSends == 0 else { continue }
             if requests.contains(write.request) { _ = table.remove(sequence) }
@@ -143,7 +153,7 @@ struct WriteDispatcher: Sendable {
     }
 
     @inline(never) private mutating func hold(_ own: [UInt64]) {
-        if !holdsBack { latestOrigins = [:] }
+        if !holdsAny { latestOrigins = [:] }
         for command in exchange(&forwarded, with: []) {
             held.append(.forwarded(command), bytes: command.bytes.count, caller: command.caller)
             if let origin = command.origin { latestOrigins[origin.member] = origin }
@@ -177,7 +187,7 @@ struct WriteDispatcher: Sendable {
 
     /// Drops the held writes that their members have answered, if only with a timeout.
     private mutating func dropObsolete() {
-        let dropped = held.remove { [table, latestOrigins] write in
+        let isObsolete = { [table, latestOrigins] (write: Held) in
             switch write {
             case .own(let sequence): return table[sequence] == nil
             case .forwarded(let command):
@@ -185,7 +195,60 @@ struct WriteDispatcher: Sendable {
                 return latest.boot == origin.boot && origin.sequence <= latest.done
             }
         }
-        for case .forwarded(let command) in dropped { forwardedBytes -= command.waitingBytes }
+        for case .forwarded(let command) in held.remove(where: isObsolete) { forwardedBytes -= command.waitingBytes }
+        for case .forwarded(let command) in costly.remove(where: isObsolete) { costlyBytes -= command.waitingBytes }
+    }
+
+    // MARK: Costly writes
+
+    var knowsCostlyWrites: Bool { !costly.isIdle }
+
+    /// Has the write that was appended last wait among the costly ones, if it is one.
+    /// - Parameter isOwn: whether it is this member's, or else a follower's.
+    mutating func holdIfCostly(isOwn: Bool, guessedSteps: Int, now: UInt64) {
+        guard let command = isOwn ? table[table.end - 1]?.command : forwarded.last else { return }
+        let habit = WriteHabit(of: command, guessedSteps: guessedSteps)
+        guard guessedSteps >= ReplicaLimits.costlySteps || costly.knows(habit) else { return }
+        if isOwn {
+            table[table.end - 1]?.isHeld = true
+            newBytes -= command.batchedBytes
+        } else {
+            forwarded.removeLast()
+            forwardedBytes -= command.waitingBytes
+            costlyBytes += command.waitingBytes
+            if let origin = command.origin { latestOrigins[origin.member] = origin }
+        }
+        let write: Held = isOwn ? .own(table.end - 1) : .forwarded(command)
+        costly.append(write, bytes: command.bytes.count, of: habit, guessedSteps: guessedSteps, now: now)
+    }
+
+    @inline(never)
+    private mutating func releaseCostly(_ allowance: WritePacer.Allowance, into taken: inout Taken, now: UInt64) {
+        let released = costly.release(allowance, now: now)
+        for write in released {
+            switch write {
+            case .own(let sequence): if table[sequence] != nil { taken.own.append(sequence) }
+            case .forwarded(let command):
+                costlyBytes -= command.waitingBytes
+                taken.forwarded.append(command)
+            }
+        }
+        if now < costly.restsUntil { retry(at: costly.restsUntil) }
+    }
+
+    mutating func proposed(through index: LogIndex) { costly.proposed(through: index) }
+    mutating func charge(_ habit: WriteHabit, steps: Int, now: UInt64) { costly.charge(habit, steps: steps, now: now) }
+    mutating func noteLaggard(_ hasLaggard: Bool) { costly.hasLaggard = hasLaggard }
+
+    /// Makes room for further costly writes once earlier ones are applied. A follower goes by their answers.
+    @inline(never) mutating func follow(applied: LogIndex, now: UInt64) {
+        let hasEnded = costly.endRounds(now: now) { [table] round in
+            round.index <= applied
+                && !round.elements.contains {
+                    if case .own(let sequence) = $0 { table[sequence] != nil } else { false }
+                }
+        }
+        if hasEnded, costly.count > 0 { retry(at: max(now, costly.restsUntil)) }
     }
 
     // MARK: Sending again
@@ -203,6 +266,8 @@ struct WriteDispatcher: Sendable {
     mutating func follow(_ term: Term) {
         guard term != self.term else { return }
         self.term = term
+        // The log may lose the entries that the rounds wait for.
+        _ = costly.endRounds(now: 0) { _ in true }
         for sequence in sequences {
             table[sequence]?.notBefore = 0
             table[sequence]?.retryDoublings = 0
@@ -237,8 +302,8 @@ struct WriteDispatcher: Sendable {
     /// Holds a forwarded write until the next proposal.
     /// - Returns: the reason if there is no room for it.
     mutating func append(forwarded command: EncodedCommand) -> AppendRefusal? {
-        guard forwarded.count + held.count < ReplicaLimits.waitingRequestsMax else { return .overloaded }
-        guard forwardedBytes + command.waitingBytes <= command.room(within: ReplicaLimits.waitingBytesMax) else {
+        guard forwarded.count + held.count + costly.count < ReplicaLimits.waitingRequestsMax else { return .overloaded }
+        guard forwardedBytes + costlyBytes + command.waitingBytes <= command.room(within: bytesMax) else {
             return .notAppended
         }
         forwarded.append(command)
@@ -248,17 +313,20 @@ struct WriteDispatcher: Sendable {
 
     mutating func takeForwarded() -> [EncodedCommand] {
         var commands = exchange(&forwarded, with: [])
-        if holdsBack, forwardedBytes > 0 {
-            let removed = held.remove { if case .forwarded = $0 { true } else { false } }
+        if holdsAny, forwardedBytes + costlyBytes > 0 {
+            func isForwarded(_ write: Held) -> Bool { if case .forwarded = write { true } else { false } }
+            let removed = held.remove(where: isForwarded) + costly.remove(where: isForwarded)
             for case .forwarded(let command) in removed { commands.append(command) }
         }
         forwardedBytes = 0
+        costlyBytes = 0
         return commands
     }
 
     var invariants: Invariants {
         var (copy, heldOwn, followersBytes) = (held, Set<UInt64>(), forwarded.reduce(0) { $0 + $1.waitingBytes })
-        for write in copy.remove(where: { _ in true }) {
+        var costly = costly
+        for write in copy.remove(where: { _ in true }) + costly.remove(where: { _ in true }) {
             switch write {
             case .own(let sequence): heldOwn.insert(sequence)
             case .forwarded(let command): followersBytes += command.waitingBytes
@@ -266,9 +334,9 @@ struct WriteDispatcher: Sendable {
         }
         let pending = sequences.compactMap { sequence in table[sequence].map { (sequence: sequence, write: $0) } }
         return [
-            "the writes are counted": table.count == pending.count && copy.isEmpty,
+            "the writes are counted": table.count == pending.count && copy.isEmpty && costly.count == 0,
             "the writes' bytes are counted": table.bytes == pending.reduce(0) { $0 + $1.write.command.waitingBytes },
-            "the followers' bytes are counted": forwardedBytes == followersBytes,
+            "the followers' bytes are counted": forwardedBytes + costlyBytes == followersBytes,
             "the oldest slot has a write": table.first == pending.first?.sequence ?? table.end,
             "a held write is in the queue": pending.allSatisfy { !$0.write.isHeld || heldOwn.contains($0.sequence) },
             "no unsent write is forgotten": retryAt != nil

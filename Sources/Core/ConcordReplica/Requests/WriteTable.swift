@@ -11,7 +11,7 @@ struct PendingWrite {
     var unsettledSends = 0
     /// When the write was last sent; `nil` while it waits to be sent.
     var sentAt: UInt64?
-    /// Whether it waits for its turn on a full link.
+    /// Whether it waits for its turn on a full link, or among the costly writes.
     var isHeld = false
     /// How often the delay after a refusal has doubled.
     var retryDoublings: UInt8 = 0

@@ -1,8 +1,9 @@
 import ConcordModel
 import ConcordRaft
+import ConcordState
 import ConcordStorage
 
-// Holds writes back while the links that they need are full.
+// Holds writes back while the links that they need are full, or the log has enough to apply.
 
 extension Replica {
     /// The followers to which the log is waiting to be sent. An observer sets no pace, and its entries are committed.
@@ -22,6 +23,11 @@ extension Replica {
         let isFull = !laggards.isEmpty && raft?.replicatesToQuorum(without: laggards) == false
         let isShared = pacer.backlogs.contains { $0.lane.isOfQuestions && laggards.contains($0.peer) }
         pacer.observe(isFull: isFull, isShared: isShared, now: now)
+    }
+
+    /// Without jobs nothing is measured, and an entry is applied in the turn that commits it.
+    @inline(never) mutating func guessedSteps(of operation: Operation) -> Int {
+        start.jobThreshold == nil ? 0 : state.guessedSteps(of: operation, limit: ReplicaLimits.guessedStepsMax)
     }
 
     /// Returns the writes that are proposed or forwarded in this turn.

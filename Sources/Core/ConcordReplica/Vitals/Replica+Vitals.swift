@@ -34,6 +34,10 @@ extension Replica {
         if isStateDiverged { own.flags.insert(.isDiverged) }
         vitals.keep { [peers, id = record.id] in $0 == id || peers.isMember($0) }
         vitals.record(own, of: record.id, now: now)
+        writes.bytesMax = own.waitingBytesMax
+        let reached = vitals.noteOwnProgress(appliedIndex)
+        let others = peers.members.filter { $0.role.votes }.compactMap { vitals.current(of: $0.id, now: now) }
+        writes.noteLaggard(others.contains { $0.appliedIndex < reached })
         for member in peers.members where member.id != record.id { send(.vitals(own), to: member.id) }
         proposals.reconsider()
         haltIfObserverIsTooSmall(own)
@@ -75,7 +79,7 @@ extension Replica {
         let (logged, voters) = (state.room, configuration.members.filter { $0.role.votes })
         let known = voters.compactMap { vitals.current(of: $0.id, now: now) }
         // A voter that is away may be the smallest, and must be able to come back.
-        let memory = min(known.map(\.memoryRoom).min() ?? .max, known.count < voters.count ? logged.memoryBytes : .max)
+        let memory = min(known.map(\.presentRoom).min() ?? .max, known.count < voters.count ? logged.memoryBytes : .max)
         let disk = known.map(\.diskRoom).sorted(by: >).first { room in
             configuration.hasQuorum { vitals.current(of: $0, now: now).map { $0.diskRoom >= room } ?? false }
         }

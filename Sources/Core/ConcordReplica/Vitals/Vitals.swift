@@ -36,9 +36,24 @@ package struct Vitals: Equatable, Sendable {
 
     // MARK: Room
 
-    /// The bytes of state and history that fit into the memory.
+    /// The bytes of state and history that fit into the memory. Without a limit, the state's share is all of it.
     package var memoryRoom: UInt64 {
-        flags.contains(.hasMemoryLimit) ? Vitals.room(inMemory: memoryBytes) : CapacityLimits.bytesMax
+        if flags.contains(.hasMemoryLimit) { return Vitals.room(inMemory: memoryBytes) }
+        return memoryBytes == 0 ? CapacityLimits.bytesMax : min(memoryBytes / 5 * 8, CapacityLimits.bytesMax)
+    }
+
+    /// A machine that is really nearly full counts as a limit.
+    package var presentRoom: UInt64 { isNearlyFull ? Vitals.room(inMemory: memoryBytes) : memoryRoom }
+
+    package var isNearlyFull: Bool { memoryBytes > 0 && residentBytes > Vitals.highWater(ofMemory: memoryBytes) }
+
+    /// The resident memory from which a member is short of it.
+    package static func highWater(ofMemory bytes: UInt64) -> UInt64 { bytes / 100 * 85 }
+
+    /// What each queue of writes may take. The least holds the largest command twice.
+    var waitingBytesMax: Int {
+        let share = max(Int(memoryBytes / 16), 2 * ModelLimits.commandBytesMax)
+        return memoryBytes == 0 ? ReplicaLimits.waitingBytesMax : min(share, ReplicaLimits.waitingBytesMax)
     }
 
     /// The data beyond which an observer stops. The logged room may exceed the voters' by an eighth, and their reserve for
@@ -97,6 +112,13 @@ struct VitalsBoard: Sendable {
     }
 
     private var reports: [MemberID: Report] = [:]
+    private var ownProgress = (earlier: LogIndex.zero, last: LogIndex.zero)
+
+    /// Returns what this member had applied two measurements ago. Another's report is up to one measurement old.
+    mutating func noteOwnProgress(_ index: LogIndex) -> LogIndex {
+        defer { ownProgress = (ownProgress.last, index) }
+        return ownProgress.earlier
+    }
 
     subscript(member: MemberID) -> Report? { reports[member] }
 

@@ -24,6 +24,11 @@ extension StateMachine {
         return evictionsSurelyFit(bound) ? count : nil
     }
 
+    /// Returns about how many records one command changes, without the events that it evicts.
+    package func estimatedChanges(of command: Command, limit: Int) -> Int {
+        estimate([command], limit: limit, bodyBytes: 0).changes
+    }
+
     private func emptyEstimate(limit: Int, bodyBytes: Int?) -> EntryEstimate {
         EntryEstimate(
             limit: limit, bodyBytes: bodyBytes, historyBytesMax: historyBytesMax,

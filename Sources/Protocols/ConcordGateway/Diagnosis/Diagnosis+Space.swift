@@ -112,7 +112,7 @@ extension Diagnosis {
         let known = members.filter(\.isVoter).compactMap { member in
             member.vitals.map { (name: member.name, vitals: $0) }
         }
-        let memory = known.min { $0.vitals.memoryRoom < $1.vitals.memoryRoom }
+        let memory = known.min { $0.vitals.presentRoom < $1.vitals.presentRoom }
         let disk = known.min { $0.vitals.diskRoom < $1.vitals.diskRoom }
         let isDisk =
             setting == .historyBytesMax
@@ -121,11 +121,13 @@ extension Diagnosis {
             return "free the members' disks"
                 + (disk.map { " (\($0.name) has \(SizeText.text($0.vitals.diskFreeBytes)) left)" } ?? "")
         }
-        guard let memory, memory.vitals.flags.contains(.hasMemoryLimit) else {
+        guard let memory,
+            memory.vitals.flags.contains(.hasMemoryLimit) || memory.vitals.presentRoom / 8 * 7 <= state.room.memoryBytes
+        else {
             return "bring back or remove the members that are down"
         }
         let size = SizeText.text(memory.vitals.memoryBytes)
-        let smallest = known.filter { $0.vitals.memoryRoom == memory.vitals.memoryRoom }.map(\.name)
+        let smallest = known.filter { $0.vitals.presentRoom == memory.vitals.presentRoom }.map(\.name)
         return
             "restart \(smallest.joined(separator: ", ")) with more memory than \(size), which is --memory or the limit "
             + "of a container or unit; twice the memory at least doubles the room"

@@ -221,7 +221,7 @@ package struct Diagnosis {
                         ? "others, and let one of them lead with 'concord leader move NAME'."
                         : "others. Their writes wait for it only while it is needed for the quorum."))
         }
-        guard vitals.memoryBytes > 0, vitals.residentBytes > vitals.memoryBytes / 100 * 85 else { return }
+        guard vitals.isNearlyFull else { return }
         let isLimited = vitals.flags.contains(.hasMemoryLimit)
         add(
             "memory_high", .warning, subject: name,

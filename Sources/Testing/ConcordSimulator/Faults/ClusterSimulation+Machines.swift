@@ -20,8 +20,8 @@ struct MachineSize {
     var vitals: Vitals {
         var vitals = Vitals()
         vitals.flags = memoryBytes == nil ? [] : .hasMemoryLimit
-        // Without a limit, the machine's memory must not count.
-        vitals.memoryBytes = memoryBytes ?? 64 << 20
+        // A machine without a limit has more than the default settings can use.
+        vitals.memoryBytes = memoryBytes ?? 1 << 40
         vitals.diskFreeBytes = diskBytes
         return vitals
     }

@@ -30,6 +30,7 @@ struct JobRaces {
 extension ClusterSimulation {
     func startJobs(_ effects: ReplicaEffects, of member: SimulatedMember) {
         guard plan.jobThreshold != nil else { return }
+        guard plan.neighbours == nil else { return effects.jobs.forEach { runInTime($0, of: member) } }
         let appliesEntry = member.running?.withReplica { $0.appliesEntryInJob } == true
         followOvertakenJob(of: member, effects, appliesEntry: appliesEntry)
         let scripted = healing == nil && !effects.jobs.isEmpty ? race(effects.jobs, of: member, appliesEntry) : nil
@@ -43,6 +44,15 @@ extension ClusterSimulation {
         if effects.replies.contains(where: { if case .leases = $0.result { true } else { false } }) {
             coverage.reached(.renewalDuringJob)
         }
+    }
+
+    /// A step takes three times as long as usual, so that fewer of them make a long job.
+    private func runInTime(_ job: ReplicaJob, of member: SimulatedMember) {
+        guard let result = job.run() else { return }
+        let finish = { [unowned self, process = member.process] in
+            if member.process == process, member.isUp { step(member, .jobFinished(result)) }
+        }
+        events.schedule(.call(finish), at: now + UInt64(3000 * result.stepsTaken / ReplicaLimits.stepsPerMillisecond))
     }
 
     func finish(_ job: ReplicaJob, of member: SimulatedMember) {

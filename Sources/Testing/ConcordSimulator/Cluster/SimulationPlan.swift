@@ -178,6 +178,7 @@ package struct SimulationPlan: Sendable {
         neighbours = plan
         world = plan.world
         useLimitsOfProduction(&random)
+        if plan.has([.costlySearches]) { jobThreshold = ReplicaLimits.jobThreshold }
         faultyMicroseconds = plan.endMicroseconds
         snapshots = SnapshotSettings()
         segmentBytes = 2 << 20

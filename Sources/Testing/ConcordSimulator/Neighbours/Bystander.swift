@@ -71,29 +71,48 @@ struct Bystander {
         }
     }
 
+    /// The lock of each other protocol is a key that goes with its lease or session.
     private func holdSessions() {
-        func hold(
-            _ what: String, _ grant: NeighbourRequest, _ renewal: @escaping (NeighbourClient.Answer) -> NeighbourRequest
-        ) {
-            let client = neighbourhood.client("calm")
-            neighbourhood.demand(what, grant, of: client) { answer in
-                let renewal = renewal(answer)
-                neighbourhood.demand("a first renewal of \(what)", [renewal], of: client) {
-                    keepRenewing(what, renewal, with: client)
+        let (ttl, ping) = (neighbourhood.ttlSeconds, NeighbourRequest.zooKeeper(type: 11, []))
+        let acl = JuteCoding.int(1) + JuteCoding.int(31) + JuteCoding.text("world") + JuteCoding.text("anyone")
+        let node = JuteCoding.text("/calm/znode") + JuteCoding.buffer([]) + acl + JuteCoding.int(1)
+        hold("a session of ZooKeeper", ping, lookUp: NeighbourRequest("GET /v1/kv/calm/znode?timeout=60s")) { _ in
+            (ping, .zooKeeper(type: 1, node), { _ in true })
+        }
+        let key = WireMessage().with(1, "key", Array("held".utf8))
+        let grant = WireMessage().with(1, "TTL", Int64(ttl)).with(2, "ID", 7)
+        hold("a lease of etcd", .etcd("Lease/LeaseGrant", grant), lookUp: .etcd("KV/Range", key)) { _ in
+            let renewal = NeighbourRequest.etcd("Lease/LeaseKeepAlive", WireMessage().with(1, "ID", 7))
+            return (renewal, .etcd("KV/Put", key.with(3, "lease", 7)), { $0.message?.number(4, "count") == 1 })
+        }
+        let session = NeighbourRequest("PUT /v1/session/create", ["TTL": "\(max(ttl, 10))s"], isConsul: true)
+        hold("a session of Consul", session, lookUp: NeighbourRequest("GET /v1/kv/held", isConsul: true)) {
+            let id = $0.document?["ID"]?.string ?? ""
+            return (
+                NeighbourRequest("PUT /v1/session/renew/\(id)", isConsul: true),
+                NeighbourRequest("PUT /v1/kv/held?acquire=\(id)", isConsul: true), { $0.body.contains(Array(id.utf8)) }
+            )
+        }
+    }
+
+    private typealias Answer = NeighbourClient.Answer
+
+    private func hold(
+        _ what: String, _ grant: NeighbourRequest, lookUp: NeighbourRequest,
+        _ steps: @escaping (Answer) -> (renewal: NeighbourRequest, lock: NeighbourRequest, isHeld: (Answer) -> Bool)
+    ) {
+        let (client, reader) = (neighbourhood.client("calm"), neighbourhood.client("calm"))
+        neighbourhood.demand(what, grant, of: client) { answer in
+            let (renewal, lock, isHeld) = steps(answer)
+            neighbourhood.demand("a first renewal and a lock of \(what)", [renewal, lock], of: client) {
+                keepRenewing(what, renewal, with: client)
+                keep { again in
+                    neighbourhood.demand("a look at the lock of \(what)", lookUp, of: reader) {
+                        guard !neighbourhood.isRevoked, !isHeld($0) else { return again() }
+                        neighbourhood.simulation.problem("the bystander has lost the lock of \(what)")
+                    }
                 }
             }
-        }
-        let (ttl, ping) = (neighbourhood.ttlSeconds, NeighbourRequest.zooKeeper(type: 11, []))
-        hold("a session of ZooKeeper", ping) { _ in ping }
-        hold("a lease of etcd", .etcd("Lease/LeaseGrant", WireMessage().with(1, "TTL", Int64(ttl)).with(2, "ID", 7))) {
-            _ in
-            .etcd("Lease/LeaseKeepAlive", WireMessage().with(1, "ID", 7))
-        }
-        hold(
-            "a session of Consul",
-            NeighbourRequest("PUT /v1/session/create", ["TTL": "\(max(ttl, 10))s"], isConsul: true)
-        ) {
-            NeighbourRequest("PUT /v1/session/renew/\($0.document?["ID"]?.string ?? "")", isConsul: true)
         }
     }
 

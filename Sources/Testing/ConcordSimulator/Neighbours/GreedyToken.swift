@@ -11,6 +11,10 @@ enum GreedyHabit: CaseIterable, Sendable {
     case retryKeys, retryClients
     case leases, etcdLeases, consulSessions, zooKeeperSessions, renewals
     case locks, lockWaits, schedules, instances, watches, polls
+    /// Initial listings that nobody reads, of nodes that are being overwritten.
+    case slowReads
+    /// Small transactions of etcd that compare some hundred keys a hundred times.
+    case costlySearches
     /// The requests of the other kinds of seeds.
     case wholeAPI, wholeConsulAPI
 
@@ -27,6 +31,7 @@ final class GreedyToken {
     private let large: [UInt8]
     /// The member that gets all connections, if they are not spread.
     private let favourite: SimulatedMember?
+    private var searchesCount = 0
 
     init(in neighbourhood: Neighbourhood) {
         self.neighbourhood = neighbourhood
@@ -52,7 +57,7 @@ final class GreedyToken {
     private func pursue(_ habit: GreedyHabit, with client: NeighbourClient, lease: String, pause: UInt64) {
         guard !neighbourhood.isRevoked else { return client.close() }
         let (simulation, due) = (neighbourhood.simulation, neighbourhood.simulation.now + pause)
-        let leaves = [.abandonedPuts, .wholeAPI, .zooKeeperSessions].contains(habit)
+        let leaves = [.abandonedPuts, .wholeAPI, .zooKeeperSessions, .slowReads].contains(habit)
         let patience: UInt64 = habit == .abandonedPuts ? 1000 : leaves ? 500_000 : 10_000_000
         client.ask(request(habit, of: client, lease: lease), patience: patience) { [self] answer in
             simulation.traceEvent("\(habit) at \(client.member.name): \(answer.failure ?? "done")")
@@ -109,11 +114,33 @@ final class GreedyToken {
                 "PUT /v1/services/greedy/\(number)", ["lease": lease, "address": "10.1.0.2", "port": 80])
         case .watches: return NeighbourRequest("GET /v1/watch?path=/greedy/small")
         case .polls: return NeighbourRequest("GET /v1/kv/greedy/key?wait=5m")
+        case .slowReads:
+            client.isDeaf = neighbourhood.random.chance(percent: 20)
+            guard !client.isDeaf else { return NeighbourRequest("GET /v1/watch?path=/greedy&scope=subtree&initial") }
+            return NeighbourRequest("PUT /v1/kv/greedy/\(number % 20)", value: Array(large.prefix(1000)))
+        case .costlySearches: return search()
         case .wholeAPI: return anyRequest(of: client)
         case .wholeConsulAPI:
             let (method, target, body) = consul.write().http
             return NeighbourRequest("\(method) \(target)", value: Array(body.utf8), isConsul: true)
         }
+    }
+
+    /// The first of these write the keys.
+    private func search() -> NeighbourRequest {
+        searchesCount += 1
+        func put(_ number: Int) -> WireMessage {
+            WireMessage().with(2, "request_put", [WireMessage().with(1, "key", Array("greedy/\(number)".utf8))])
+        }
+        guard searchesCount > 4 else {
+            let puts = (0..<120).map { put(searchesCount * 120 + $0) }
+            return .etcd("KV/Txn", WireMessage().with(2, "success[]", puts))
+        }
+        // The version of every key is greater than 0.
+        let comparison = WireMessage().with(1, "result", 1).with(3, "key", Array("greedy/".utf8))
+            .with(64, "range_end", Array("greedy0".utf8))
+        let comparisons = WireMessage().with(1, "compare[]", Array(repeating: comparison, count: 100))
+        return .etcd("KV/Txn", comparisons.with(2, "success[]", [put(0)]))
     }
 
     /// The generator learns names from the answers.

@@ -38,6 +38,8 @@ final class NeighbourClient {
     let member: SimulatedMember
     /// Sees the bytes that arrive.
     var tap: (([UInt8]) -> Void)?
+    /// Whether the client leaves its answers unread.
+    var isDeaf = false
     private unowned let neighbourhood: Neighbourhood
     /// `nil` on the admin socket.
     private let token: String?
@@ -120,7 +122,7 @@ final class NeighbourClient {
 
     /// Takes the output of the channel.
     func read() {
-        guard let connection, case let channel = connection.channel, !channel.output.isEmpty else { return }
+        guard let connection, case let channel = connection.channel, !channel.output.isEmpty, !isDeaf else { return }
         channel.lastSent = member.turnMilliseconds
         tap?(Array(channel.output.storage[channel.output.head...]))
         switch pending?.request {

@@ -49,7 +49,7 @@ struct NeighbourPlan: Sendable {
         return 4_000_000...(lags ? 24_000_000 : 9_000_000)
     }
 
-    private func has(_ habits: [GreedyHabit]) -> Bool { crowds.contains { habits.contains($0.habit) } }
+    func has(_ habits: [GreedyHabit]) -> Bool { crowds.contains { habits.contains($0.habit) } }
 
     // These are the promises of docs/reference/specification.md, "Neighbours".
 

@@ -90,7 +90,7 @@ final class Neighbourhood {
     private func setUp() {
         var requests = [NeighbourRequest("POST /v1/auth/init", [:])]
         // The others are the names in the requests of the whole API.
-        for (token, names) in [("calm", ["calm"]), ("greedy", ["greedy", "a", "b", "l", "t", "web"])] {
+        for (token, names) in [("calm", ["calm", "held"]), ("greedy", ["greedy", "a", "b", "l", "t", "web"])] {
             var rights: [JSON] = [["scope": "leases", "level": "write"]]
             for name in names {
                 rights += ["kv", "locks", "services", "topics"].map {
@@ -129,6 +129,10 @@ final class Neighbourhood {
             gateway.limits.admittedBytesMax = 2 * plan.valueBytes
             gateway.limits.requestBytesMax = 6 * plan.valueBytes
             gateway.limits.waitsMax = 32
+        }
+        for gateway in simulation.members.compactMap(\.running?.gateway) where plan.has([.slowReads]) {
+            gateway.limits.streamBytes = 1000
+            gateway.limits.copiedBytesMax = 20_000
         }
         let greedy = GreedyToken(in: self)
         for (habit, count) in plan.crowds {

@@ -70,7 +70,9 @@ import Testing
         withExtendedLifetime(stalled) {}
     }
 
-    @Test(.optimized) func `only a few compacted revisions wait for the worker`() throws {
+    @Test(.optimized, arguments: [true, false])
+    func `compacted revisions wait for the worker only within the budget of copies`(fits: Bool) throws {
+        member.gateway.limits.copiedBytesMax = fits ? 256 << 20 : 1 << 20
         member.apply(.changeSettings([SettingValue(.historyRevisionsMax, 10)]))
         member.holdsJobs = true
         let streams = (0..<6).map { number in
@@ -78,9 +80,10 @@ import Testing
             return watchLarge(id: number)
         }
         for _ in 0..<20 { member.put("/other", "small") }
+        member.pass(20)
         member.holdsJobs = false
         let isServed = try streams.map { try !marks(in: read($0, for: 300)).isEmpty }
-        #expect(isServed == [true, false, false, false, true, true])
+        #expect(isServed == [true] + Array(repeating: fits, count: 5))
     }
 
     @Test(.optimized) func `a stream that has made room for another goes on where it stalled`() throws {

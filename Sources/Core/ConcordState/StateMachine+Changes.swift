@@ -36,13 +36,6 @@ extension StateMachine {
         return copy
     }
 
-    /// Whether a copy of the nodes from `mark` may be the last owner of more than so many bytes of values. While the
-    /// history reaches back to the mark, it owns every value that has been replaced since.
-    package func hasOutlived(_ mark: HistoryMark, byBytes bytes: UInt64) -> Bool {
-        // The counter wraps around if a snapshot has replaced the state, which then shares nothing with the copy.
-        mark.revision.next < historyFloor && tree.history.bytesSeen &- mark.bytes > bytes
-    }
-
     /// Returns whether the changes since `mark` take up more than half of any history limit.
     package func fillsHistory(since mark: HistoryMark) -> Bool {
         let present = historyMark

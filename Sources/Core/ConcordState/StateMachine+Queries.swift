@@ -49,11 +49,20 @@ extension StateMachine {
 
     private func answer(_ query: ListQuery, _ budget: inout StepBudget) throws(StepBudgetExceeded) -> QueryResult {
         if let refusal = refusal(of: query.at) { return refusal }
-        let at = query.at ?? revision
-        guard let page = try tree.list(query, at: at.rawValue, isPast: at != revision, &budget) else {
-            return .notFound
-        }
-        return .page(page)
+        return try page(query, at: query.at ?? revision, &budget).map { .page($0) } ?? .notFound
+    }
+
+    /// Returns a node as of a revision whose later events are all retained.
+    package func node(_ key: Key, at past: Revision, _ budget: inout StepBudget) throws(StepBudgetExceeded) -> Node? {
+        guard past != revision else { return node(key) }
+        return try tree.version(of: key.storage, key.count, at: past.rawValue, &budget)?.node(key: key, withValue: true)
+    }
+
+    /// The same for a page of a listing.
+    package func page(_ query: ListQuery, at past: Revision, _ budget: inout StepBudget) throws(StepBudgetExceeded)
+        -> ListPage?
+    {
+        try tree.list(query, at: past.rawValue, isPast: past != revision, &budget)
     }
 
     private func isCurrent(_ requested: Revision?) -> Bool { requested == nil || requested == revision }

@@ -18,6 +18,8 @@ package struct StepBudget: Sendable {
     package private(set) var stepsLeft: Int
     /// This decides only where the work runs, so it may differ between members and builds.
     package private(set) var turnStepsLeft: Int
+    /// The largest answer that the request may build.
+    package var answerBytesMax = Int.max
 
     package init(steps: Int = StateLimits.stepsPerAnswerMax, turnSteps: Int = StepBudget.unlimited) {
         stepsLeft = steps
@@ -37,6 +39,11 @@ package struct StepBudget: Sendable {
         stepsLeft -= steps
         turnStepsLeft -= steps
         if stepsLeft < 0 || turnStepsLeft < 0 { throw StepBudgetExceeded() }
+    }
+
+    /// Gives up once an answer has grown too large.
+    package func check(answerBytes count: Int) throws(StepBudgetExceeded) {
+        if count > answerBytesMax { throw StepBudgetExceeded() }
     }
 
     /// Pays for work that the request's limit does not count.

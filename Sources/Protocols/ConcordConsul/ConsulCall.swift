@@ -218,8 +218,9 @@ final class ConsulCall {
         let finish = { [self] (reply: ConsulReply) in isRead ? respond(read: reply) : respond(reply) }
         if let reply = settings.attempt({ try render(state, &$0) }) { return finish(reply) }
         guard !frontEnd.jobs.isFull else { throw .overloaded }
+        let bytesMax = gateway.limits.builtBytesMax
         let prepare: (StateMachine) -> @Sendable () -> ConsulReply = { [settings] state in
-            { settings.run(on: state) { try render(state, &$0) } ?? .tooMuchWork }
+            { settings.run(on: state, bytesMax: bytesMax) { try render(state, &$0) } ?? .tooMuchWork }
         }
         frontEnd.jobs.append(while: { [self] in isOpen }, prepare, then: finish)
     }
@@ -295,7 +296,7 @@ final class ConsulCall {
         gateway.dropSlowReaders()
         guard
             reply.response.body.count <= OverloadLimits.smallBytes
-                || !gateway.exceedsResponseBytes(for: exchange.channel)
+                || gateway.admitsResponse(of: reply.response.body.count, on: exchange.channel)
         else {
             gateway.metrics.countRefusal(.responseBytes)
             return respond(.overloaded)

@@ -27,8 +27,11 @@ package struct ConsulSettings: Sendable {
 
     /// Runs a read beside the event loop.
     /// - Returns: `nil` if it has exceeded its limit.
-    package func run<Value>(on state: StateMachine, _ read: (inout StepBudget) throws -> Value) -> Value? {
+    package func run<Value>(on state: StateMachine, bytesMax: Int = .max, _ read: (inout StepBudget) throws -> Value)
+        -> Value?
+    {
         var budget = StepBudget(steps: state.consulStepsMax(extra: extraSteps))
+        budget.answerBytesMax = bytesMax
         return try? read(&budget)
     }
 
@@ -64,7 +67,6 @@ enum ConsulCallLimits {
     static let growingReplyBytesMax = 8 << 20
     /// The replies that are kept for the next equal query while nobody waits for them.
     static let cachedRepliesMax = 10_000
-    static let cachedBytesMax = 32 << 20
     /// Otherwise, replies that nobody asks for again would make the memory grow for hours.
     static let cachedMillisecondsMax: UInt64 = 300_000
     static let auditedKeyBytesMax = 256

@@ -179,7 +179,7 @@ final class QueryHub {
             guard mayWork else { break }
         }
         if queue.isEmpty { queue = [] }
-        let isFull = added.count > ConsulCallLimits.cachedRepliesMax || added.bytes > ConsulCallLimits.cachedBytesMax
+        let isFull = added.count > ConsulCallLimits.cachedRepliesMax || added.bytes > gateway.limits.cachedBytesMax
         if isFull || gateway.now >= nextDrop { dropUnused() }
     }
 
@@ -272,12 +272,13 @@ final class QueryHub {
         view.isRendering = true
         // The job's state suffices for the calls that are there when it starts.
         var started = (version: UInt64(0), callsCount: 0)
-        let prepare: (StateMachine) -> @Sendable () -> Answer? = { [settings] state in
+        let prepare: (StateMachine) -> @Sendable () -> Answer? = {
+            [settings, bytesMax = gateway.limits.builtBytesMax] state in
             view.pending.removeAll { !$0.isOpen }
             started = (view.version, view.pending.count)
             return { [read = view.read, isWanted = !view.pending.isEmpty] in
                 guard isWanted else { return nil }
-                return settings.run(on: state) { try Answer(read, state, &$0) }
+                return settings.run(on: state, bytesMax: bytesMax) { try Answer(read, state, &$0) }
                     ?? StepBudget.without { try Answer(read, state, refusal: .tooMuchWork, &$0) }
             }
         }

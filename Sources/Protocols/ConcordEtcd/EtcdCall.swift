@@ -268,7 +268,7 @@ final class EtcdCall {
         guard isOpen else { return }
         guard gateway.now < deadline else { return end(.deadlineExceeded) }
         frontEnd.sweep(by: deadline)
-        if case .queued(let since, _) = responseWait, gateway.now >= since + CallLimits.unreadMilliseconds {
+        if case .queued(let since, _, _) = responseWait, gateway.now >= since + CallLimits.unreadMilliseconds {
             return end(.tooManyRequests)
         }
         guard method.isLasting else { return }

@@ -79,7 +79,7 @@ enum CallLimits {
     /// The leases, or the short keys of one, that are listed within a turn.
     static let inlineListMax = 1000
     static let inlineJSONBytesMax = 64 << 10
-    /// Each download pins a copy of the state.
+    /// Downloads compete for the worker.
     static let snapshotsMax = 2
     /// This takes about 30 ms. Salts store the number, so it can be raised.
     static let passwordIterations: UInt32 = 100_000

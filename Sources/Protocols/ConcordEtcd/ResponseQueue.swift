@@ -5,7 +5,7 @@ internal import ConcordState
 enum ResponseWait {
     case none
     /// The read holds only its request, and runs again in its turn.
-    case queued(since: UInt64, (StateMachine) -> Void)
+    case queued(since: UInt64, bytes: Int, (StateMachine) -> Void)
     /// The read is running again, and its response will be taken.
     case served
 }
@@ -28,22 +28,37 @@ final class ResponseQueue {
     var canServe: Bool { !connections.isEmpty && next != nil }
 
     private var next: Int? {
-        if case .served = served?.responseWait { nil } else { connections.firstIndex(where: hasRoom) }
+        if case .served = served?.responseWait { return nil }
+        return connections.firstIndex { connection, channel in
+            guard case .queued(_, let bytes, _) = connection.waiting.first?.call?.responseWait else {
+                return hasRoom(for: 0, connection, channel)
+            }
+            return hasRoom(for: bytes, connection, channel)
+        }
     }
 
     /// One connection may take half of the memory for responses.
-    private func hasRoom(_ connection: CallLedger, _ channel: Channel) -> Bool {
-        !gateway.exceedsResponseBytes(for: channel) && connection.responseBytes <= gateway.limits.responseBytesMax / 2
+    private func hasRoom(for bytes: Int, _ connection: CallLedger, _ channel: Channel) -> Bool {
+        gateway.admitsResponse(of: bytes, on: channel)
+            && connection.responseBytes <= gateway.limits.responseBytesMax / 2
     }
 
     /// Returns whether a call may send a large response now. Otherwise `again` runs in the call's turn.
-    func admits(_ call: EtcdCall, else again: @escaping (StateMachine) -> Void) -> Bool {
-        if case .served = call.responseWait { return true }
-        guard call.isOpen, let connection = call.connection?.ledger, !hasRoom(connection, call.channel) else {
+    /// - Parameter response: `nil` if it has yet to be made.
+    func admits(_ response: Response?, of call: EtcdCall, else again: @escaping (StateMachine) -> Void) -> Bool {
+        if let response, response.heldBytes <= OverloadLimits.smallBytes { return true }
+        // The client gets an error in place of a response that is too large.
+        guard call.isOpen, let way = call.connection, response?.size ?? 0 <= way.responseBytesMax else { return true }
+        let (connection, bytes) = (way.ledger, response.map(way.peakBytes) ?? 0)
+        let isServed = if case .served = call.responseWait { true } else { false }
+        if isServed || hasRoom(for: bytes, connection, call.channel) {
+            // Further reads of this turn must see it. The connection's next run puts its own count in its place.
+            call.channel.held.responses += bytes
+            gateway.account(call.channel)
             return true
         }
         gateway.metrics.countRefusal(.responseBytes)
-        call.responseWait = .queued(since: gateway.now, again)
+        call.responseWait = .queued(since: gateway.now, bytes: bytes, again)
         if connection.waiting.isEmpty { connections.append((connection, call.channel)) }
         if connection.waiting.count >= 2 * CallLimits.callsPerConnectionMax {
             connection.waiting.removeAll { $0.call?.isOpen != true }
@@ -52,12 +67,12 @@ final class ResponseQueue {
         return false
     }
 
-    /// Serves one read a turn, because its response is accounted for only when its connection has run.
+    /// Serves one read a turn, because its response is accounted for only when it has run again.
     func serve() {
         guard !connections.isEmpty, let position = next else { return }
         let (connection, channel) = connections.remove(at: position)
         while let place = connection.waiting.popFirst() {
-            guard let call = place.call, case .queued(_, let again) = call.responseWait else { continue }
+            guard let call = place.call, case .queued(_, _, let again) = call.responseWait else { continue }
             call.responseWait = .served
             served = call
             call.withState(again)

@@ -5,7 +5,7 @@ package import ConcordState
 /// the gateway. See docs/internals/decisions/0046.
 ///
 /// The calls of one turn come in the order of their declaration. The state is lent between two entries. A front end
-/// must not keep it, or the next write would copy its pages.
+/// keeps it only through `Gateway.copy`, since the next write then copies its pages.
 package protocol FrontEnd: AnyObject {
     func open(_ channel: Channel)
     /// The channel has new input or has reached its end, or it was marked as runnable.

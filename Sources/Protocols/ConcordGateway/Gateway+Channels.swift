@@ -119,6 +119,14 @@ extension Gateway {
             && !allows(buffered.responses, in: pools.responses, limit: limits.responseBytesMax, on: channel)
     }
 
+    /// Whether a read may add a response of this size. A large one must fit below the level at which clients are dropped.
+    package func admitsResponse(of bytes: Int, on channel: Channel) -> Bool {
+        let (limit, used) = (limits.responseBytesMax, buffered.responses)
+        return !exceedsResponseBytes(for: channel)
+            && (bytes <= max(limit / 2, OverloadLimits.outputBytesMax) || used + bytes <= 2 * limit
+                || used <= limit / 16)
+    }
+
     /// Whether the budget is used up, so that heavy users get no more.
     package var exceedsResponseBytes: Bool { buffered.responses > limits.responseBytesMax }
 

@@ -8,19 +8,22 @@ package import ConcordState
 ///
 /// `Member` makes the calls of a turn.
 package final class Gateway {
-    /// The two facts that cannot be passed in once a turn. A test or a simulation makes them up.
+    /// The facts that cannot be passed in once a turn. A test or a simulation makes them up.
     package struct Environment {
         package var nanoseconds: () -> UInt64
         package var randomBytes: (_ count: Int) -> [UInt8]
         package var zones: ZoneDatabase
         /// `nil` leaves all responses as they are.
         package var compression: HTTPCompression?
+        /// The memory of the process. The exact figure takes long, because the allocator first gives back what is free.
+        package var residentBytes: (_ isExact: Bool) -> Int
 
         package init(
             nanoseconds: @escaping () -> UInt64, randomBytes: @escaping (Int) -> [UInt8],
-            compression: HTTPCompression? = nil,
-            zones: ZoneDatabase = ZoneDatabase()
+            compression: HTTPCompression? = nil, zones: ZoneDatabase = ZoneDatabase(),
+            residentBytes: @escaping (Bool) -> Int = { _ in 0 }
         ) {
+            self.residentBytes = residentBytes
             self.compression = compression
             self.zones = zones
             self.nanoseconds = nanoseconds
@@ -73,6 +76,8 @@ package final class Gateway {
     package private(set) var areFrontEndsIdle = false
     private var nextScan: UInt64 = 0
     var nextSlowReaderScan: UInt64 = 0
+    let copies = CopyTable()
+    var nextMemoryScan: UInt64 = 0
 
     package init(member: MemberView, environment: Environment, now: UInt64) {
         self.member = member
@@ -95,6 +100,7 @@ package final class Gateway {
         for channel in channels.elements { close(channel) }
         frontEnds = []
         tickets = TicketTable()
+        for entry in copies.entries.elements { entry.revoke() }
         jobs = []
     }
 
@@ -148,10 +154,11 @@ package final class Gateway {
     }
 
     package func advance(_ replica: inout Replica) {
-        if !areFrontEndsIdle { advance(replica.state) }
+        if !areFrontEndsIdle || now >= nextMemoryScan && holdsMuch { advance(replica.state) }
     }
 
     package func advance(_ state: StateMachine) {
+        if now >= nextMemoryScan, holdsMuch { reclaimMemory(state) }
         for frontEnd in frontEnds { frontEnd.advance(state) }
         areFrontEndsIdle = !barriers.isWanted && frontEnds.allSatisfy(\.isIdle)
     }

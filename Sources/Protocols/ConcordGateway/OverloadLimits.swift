@@ -13,13 +13,21 @@ package struct OverloadLimits: Sendable {
     package var responseBytesMax = 256 << 20
     /// The events that watchers may keep beyond compaction. It equals the default size of the history.
     package var capturedBytesMax = 256 << 20
+    /// What the copies of the state that clients keep alive may pin.
+    package var copiedBytesMax = 256 << 20
+    /// The replies that a front end keeps for the next equal request.
+    package var cachedBytesMax = 32 << 20
+    /// The largest response that is built whole, besides the limit of its protocol.
+    package var builtBytesMax = Int.max
+    /// Beyond this much resident memory, the heaviest user's streams are dropped.
+    package var residentBytesMax = Int.max
     /// What the worker may encode for watchers that have yet to take it: this much of events, and as much of states.
     var batchBytesMax: Int { responseBytesMax / 4 }
     /// A job for watchers stops after this much output. The loop keeps as much of its own for watchers that come later.
     var batchStepBytes: Int { max(1, responseBytesMax / 8) }
     /// How many connections may wait for changes. The rest of them, and of the replica's table, is for other requests.
     package var waitsMax = 8000
-    /// The memory of all connections and their watches. It binds only a member with a memory limit.
+    /// The memory of all connections and their watches.
     package var connectionBytesMax = Int.max / 4
     /// The buffered output at which a stream waits for its client, and a piece of a watch's first listing.
     package var streamBytes = OverloadLimits.streamOutputBytes
@@ -83,6 +91,14 @@ package struct OverloadLimits: Sendable {
     package static let slowReaderMilliseconds: UInt64 = 1000
     /// The interval between scans for overdue requests and slow readers.
     static let scanMilliseconds: UInt64 = 50
+    /// The interval between two looks at the copies of the state and at the resident memory.
+    static let memoryScanMilliseconds: UInt64 = 20
+    /// The events that one such look reads for all copies together. They take less than a millisecond.
+    static let meteredEventsMax = 20_000
+    /// To drop the streams of a user that holds less would not save a member.
+    static let heavyUserBytes = 4 << 20
+    /// The jobs on copies that the worker has at once. Any others can still be revoked.
+    static let copyJobsMax = 4
     /// With more connections than this, large buffers are freed as soon as they are empty.
     static let cachingConnectionsMax = 512
 
@@ -95,13 +111,18 @@ package struct OverloadLimits: Sendable {
 
     package init() {}
 
-    /// Lowers the budgets for a member with a memory limit. Responses may take twice theirs for a moment.
+    /// Lowers the budgets to fit the member's memory. Responses may take twice theirs for a moment.
     package mutating func fit(intoMemory bytes: Int) {
         let usual = OverloadLimits()
         connectionBytesMax = bytes / 4
         requestBytesMax = min(usual.requestBytesMax, max(bytes / 16, 8 << 20))
         responseBytesMax = min(usual.responseBytesMax, max(bytes / 12, 8 << 20))
         capturedBytesMax = responseBytesMax
+        // That holds the largest state of a member with a limit, so a lone backup always ends.
+        copiedBytesMax = bytes / 4
+        cachedBytesMax = responseBytesMax / 8
+        builtBytesMax = responseBytesMax / 2 * 3
+        residentBytesMax = Int(Vitals.highWater(ofMemory: UInt64(bytes)))
         admittedBytesMax = min(usual.admittedBytesMax, max(bytes / 64, 2 << 20))
     }
 }

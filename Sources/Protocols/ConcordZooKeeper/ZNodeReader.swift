@@ -10,6 +10,8 @@ struct ZNodeReader {
     /// The reads that the caller was not allowed.
     private(set) var denials: [(code: OpCode, path: [UInt8])] = []
 
+    /// What the member's memory allows a reply.
+    var bytesMax = Int.max
     /// A list that may serve the read.
     private let known: ChildList?
     /// The last list that the read had to make.
@@ -64,7 +66,7 @@ struct ZNodeReader {
         }
         if case .read(let code, let path, _) = request { return try read(code, path, from: state, into: &writer) }
         guard case .multiRead(let reads) = request else { return }
-        let limit = writer.count + ZooKeeperLimits.multiReadBytesMax
+        let limit = writer.count + min(ZooKeeperLimits.multiReadBytesMax, bytesMax)
         let workMax = reads.count + ZooKeeperLimits.multiReadWorkMax
         for (code, path) in reads {
             let start = writer.count
@@ -116,7 +118,7 @@ struct ZNodeReader {
     {
         if let known, known.isCurrent(for: key, stat) { return known }
         work += Int(stat.childrenCount) / 8
-        madeList = ChildList(of: key, stat, in: state, bytesMax: ZooKeeperLimits.listingBytesMax)
+        madeList = ChildList(of: key, stat, in: state, bytesMax: min(ZooKeeperLimits.listingBytesMax, bytesMax))
         guard let madeList else { throw .quotaExceeded }
         return madeList
     }

@@ -83,8 +83,12 @@ extension ZooKeeperFrontEnd {
         }
         connection.isWaiting = true
         connection.queue[connection.queue.startIndex].revision = state.revision
-        gateway.offload { [xid = pending.xid, request] in
+        let copy = gateway.copy(state, of: state, .whole, for: connection.channel) { [gateway] in
+            gateway.close(connection.channel, because: "too much of the state has changed while this read waited")
+        }
+        copy.lend(isLast: true) { [xid = pending.xid, request, bytesMax = gateway.limits.builtBytesMax] state in
             var (reader, writer) = (ZNodeReader(caller: caller, known: known), ByteWriter())
+            reader.bytesMax = bytesMax
             let error = writer.writeReply(xid: xid, at: state.revision) { writer throws(ZooKeeperError) in
                 try reader.answer(request, from: state, into: &writer)
             }

@@ -55,6 +55,12 @@ package enum ProcessEnvironment {
     /// The resident set size in bytes, or 0 if it is unavailable.
     package static var residentBytes: Int { Int(max(0, concord_resident_bytes())) }
 
+    /// - Parameter isExact: whether to release the free memory first.
+    package static func residentBytes(isExact: Bool) -> Int {
+        if isExact { releaseFreeMemory() }
+        return residentBytes
+    }
+
     /// Returns the allocator's free pages to the system. It walks the whole heap, which can take milliseconds.
     package static func releaseFreeMemory() { concord_release_free_memory() }
 

@@ -239,7 +239,7 @@ package enum Server {
             environment: .init(
                 nanoseconds: SystemClock.monotonicNanoseconds, randomBytes: SystemRandom.bytes,
                 compression: HTTPCompression(gzip: Zlib.gzip),
-                zones: ZoneDatabase(ZoneCache().zone)),
+                zones: ZoneDatabase(ZoneCache().zone), residentBytes: ProcessEnvironment.residentBytes(isExact:)),
             requiresTokens: configuration.requiresTokens, now: start.now)
         var credentials = PeerCredentials(
             identity: member.withReplica { $0.identity }, secret: configuration.secret,

@@ -19,7 +19,7 @@ struct StateComparison {
         case "lastEvent", "previousOfKey", "previousOfParent", "lastChildChange": .event
         case "entryRevision", "writers", "turnStepsLeft", "bytesSeen", "statusChangesCount", "writesCount": .skip
         case "settledClaims", "changedLocks", "changedTopics", "changedLeases": .skip
-        case "lastFreed", "panicSettingRevision", "oldest": .skip
+        case "lastFreed", "panicSettingRevision", "oldest", "droppedBytes": .skip
         // Its keys hold the numbers of events, which an image does not keep.
         case "_closedDeletions": .skip
         // It forgets its outdated records late, so an invariant compares the others.

@@ -1,11 +1,13 @@
-"""A member's limit of memory is at most its machine's, and holds beside slow readers of initial listings."""
+"""A member's limit of memory is at most its machine's, and holds beside slow and greedy readers."""
 import os
 import re
 import socket
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from launcher import Member, check, equal, until
 from operated import MEBIBYTE
+from protocols import document
 
 LIMIT = 256 * MEBIBYTE
 KEYS, VALUE_BYTES = 90, 100_000
@@ -39,4 +41,17 @@ def slow_listings_give_way() -> None:
     check(peak < LIMIT, "the member has exceeded its limit")
 
 
-CASES = [a_limit_above_the_machine_counts_as_the_machine, slow_listings_give_way]
+def large_lists_wait_or_are_refused() -> None:
+    """Eight clients at once list 17 and then 42 MB through etcd's gateway. None loses its connection."""
+    member = Member().start("--memory", str(LIMIT), "--etcd")
+    for key in range(40):
+        member.call("POST", "/v3/kv/put", {"key": document(b"%02d" % key), "value": document(bytes(1_040_000))})
+    for count, status in ((16, 200), (40, 429)):
+        body = {"key": document(b"00"), "range_end": document(b"%02d" % count)}
+        with ThreadPoolExecutor(8) as pool:
+            lists = [pool.submit(member.ask, "POST", "/v3/kv/range", body) for _ in range(8)]
+            equal([one.result().status for one in lists], [status] * 8, f"the lists of {count} keys")
+    check(member.process.memory() < LIMIT, "the member has exceeded its limit")
+
+
+CASES = [a_limit_above_the_machine_counts_as_the_machine, slow_listings_give_way, large_lists_wait_or_are_refused]

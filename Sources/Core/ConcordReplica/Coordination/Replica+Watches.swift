@@ -36,47 +36,48 @@ package struct WatchStart: Sendable {
     }
 }
 
-/// Pages through the watched nodes as of the start of the watch, using a copy-on-write copy of the nodes.
+/// A cursor through the watched nodes as of the start of the watch. It holds none of them.
 package struct WatchListing: Sendable {
-    package let mark: HistoryMark
-    private let state: StateMachine
+    package let revision: Revision
     private let subject: WatchSubject
     private var isBegun = false
     private var after: Key?
 
-    init(_ state: StateMachine, _ subject: WatchSubject) {
-        mark = state.historyMark
-        self.state = state.nodesOnly
+    init(_ subject: WatchSubject, at revision: Revision) {
         self.subject = subject
+        self.revision = revision
     }
 
-    /// Returns the next batch of nodes, or `nil` when the listing is complete.
+    package var isComplete: Bool { isBegun && after == nil }
+
+    /// Returns the next batch of nodes, or `nil` if the state cannot show them any more.
+    /// - Parameter state: one of the listing's revision, or a later one, which reads them through its history.
     /// - Parameter caller: the watcher as it is now.
-    package mutating func next(nodesMax: Int, bytesMax: Int, for caller: Identity?) -> [Node]? {
-        guard var nodes = next(nodesMax: nodesMax, bytesMax: bytesMax) else { return nil }
+    package mutating func next(in state: StateMachine, nodesMax: Int, bytesMax: Int, for caller: Identity?) -> [Node]? {
+        guard revision == state.revision || revision < state.revision && revision.next >= state.historyFloor,
+            var nodes = try? next(in: state, nodesMax: nodesMax, bytesMax: bytesMax)
+        else { return nil }
         state.hideValues(of: &nodes, from: caller)
         return nodes
     }
 
-    private mutating func next(nodesMax: Int, bytesMax: Int) -> [Node]? {
-        var nodes: [Node] = []
-        if !isBegun, case .node(let node) = state.answer(.node(NodeQuery(key: subject.key))) {
+    private mutating func next(in state: StateMachine, nodesMax: Int, bytesMax: Int) throws -> [Node] {
+        var (nodes, budget) = ([Node](), StepBudget())
+        if !isBegun, let node = try state.node(subject.key, at: revision, &budget) {
             if case .children = subject {} else { nodes.append(node) }
         }
-        let isFirst = !isBegun
         isBegun = true
         let scope: ListQuery.Scope
         switch subject {
-        case .node, .lock, .topic: return isFirst ? nodes : nil
+        case .node, .lock, .topic: return nodes
         case .children: scope = .children
         case .subtree: scope = .subtree
         }
-        guard isFirst || after != nil else { return nil }
         let query = ListQuery(
             key: subject.key, scope: scope, detail: .values, after: after, nodesMax: nodesMax, bytesMax: bytesMax)
-        guard case .page(let page) = state.answer(.list(query)) else { return isFirst ? nodes : nil }
-        after = page.hasMore ? page.nodes.last?.key : nil
-        return nodes + page.nodes
+        let page = try state.page(query, at: revision, &budget)
+        after = page?.hasMore == true ? page?.nodes.last?.key : nil
+        return nodes + (page?.nodes ?? [])
     }
 }
 
@@ -119,7 +120,7 @@ extension Replica {
         start.isDiverged = after > state.revision
         if request.isInitial {
             start.revision = state.revision
-            start.listing = WatchListing(state, request.subject)
+            start.listing = WatchListing(request.subject, at: state.revision)
         }
         return start
     }

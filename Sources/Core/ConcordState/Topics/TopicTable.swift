@@ -15,6 +15,8 @@ struct TopicTable: Sendable {
     private(set) var digest: UInt128 = 0
     private var recordBytes: UInt64 = 0
     private var messageBytes: UInt64 = 0
+    /// The values of all messages that this member has removed. It is local, so neither hashed nor serialized.
+    private(set) var droppedBytes: UInt64 = 0
     /// The topics whose readers have not been woken yet. Local, so neither hashed nor serialized.
     var changedTopics: Set<Key> = []
 
@@ -212,12 +214,14 @@ struct TopicTable: Sendable {
     private mutating func removeMessages(of topic: inout TopicRecord, through lastKey: [UInt8]?) {
         guard let lastKey else { return }
         var removed: UInt128 = 0
+        let bytesBefore = topic.valueBytes
         messages.remove(from: topic.key + [0], through: lastKey) { message in
             removed &+= message.digest
             topic.messagesCount -= 1
             topic.valueBytes -= UInt64(message.value.count)
         }
         digest &-= removed
+        droppedBytes += bytesBefore - topic.valueBytes
     }
 
     /// Inserts or replaces a record, and updates the totals and indexes.

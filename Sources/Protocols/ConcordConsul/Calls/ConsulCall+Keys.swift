@@ -96,7 +96,10 @@ extension ConsulCall {
             for step in transaction.steps { try require(step.right, in: state) }
             try respond(from: state) { state, budget in
                 let result = try state.answer(transaction.steps, &budget)
-                if result.bytes <= ConsulCallLimits.replyBytesMax { try budget.spend(scanning: result.bytes) }
+                if result.bytes <= ConsulCallLimits.replyBytesMax {
+                    try budget.spend(scanning: result.bytes)
+                    try budget.check(answerBytes: result.bytes)
+                }
                 return transaction.reply(result)
             }
         }
@@ -116,6 +119,7 @@ extension StateMachine {
             try budget.spend(scanning: entry.replyBytes)
             writer.write(UInt8(ascii: count == 0 ? "[" : ","))
             entry.write(into: &writer)
+            try budget.check(answerBytes: writer.count)
             count += 1
             return count < countMax && writer.makeRoomInReply()
         }
@@ -127,9 +131,10 @@ extension StateMachine {
     fileprivate func listKeys(_ prefix: [UInt8], separator: [UInt8], _ budget: inout StepBudget) throws -> ConsulReply {
         var writer = ByteWriter()
         writer.write(UInt8(ascii: "["))
-        try forEachConsulKey(startingWith: prefix, separator: separator, &budget) { key, _ in
+        try forEachConsulKey(startingWith: prefix, separator: separator, &budget) { key, budget in
             if writer.count > 1 { writer.write(UInt8(ascii: ",")) }
             writer.writeJSONStringLossy(key.storage, in: key.range)
+            try budget.check(answerBytes: writer.count)
             return writer.makeRoomInReply()
         }
         writer.write(UInt8(ascii: "]"))

@@ -95,7 +95,7 @@ extension ConsulReply {
         400, "a service may have \(HealthLimits.checksPerInstanceMax) checks at most")
     static let replyTooLarge = ConsulReply(413, "the reply would be too large; ask for less at once")
     static let tooMuchWork = ConsulReply(
-        413, "the filter and the other selections are too long for this much data; shorten them")
+        413, "the reply would be too large, or the selections are too long for this much data; ask for less at once")
 
     static func bodyTooLarge(_ count: Int?) -> ConsulReply {
         ConsulReply(

@@ -73,6 +73,7 @@ struct Filter: Sendable {
             if try !isEmpty && !selects(TrustedJSON(writer.bytes, from: value), &budget) {
                 writer.bytes.removeLast(writer.count - before)
             }
+            try budget.check(answerBytes: writer.count)
         }
         writer.write(UInt8(ascii: name == nil ? "]" : "}"))
     }

@@ -3,6 +3,7 @@ import ConcordBytes
 import ConcordGateway
 import ConcordHTTP
 import ConcordReplica
+import ConcordState
 
 // The worker thread encodes a backup chunk by chunk, as the client reads it, so a slow client delays only its own.
 
@@ -10,20 +11,19 @@ import ConcordReplica
 final class BackupTransfer {
     let keepAlive: Bool
     let begunAt: UInt64
-    /// `nil` while the worker has it.
-    var stream: BackupStream?
+    let stream: StateCopy<BackupStream>
     /// The number of backup bytes written to the output buffer.
     var bytes: UInt64 = 0
     private let sentBefore: UInt64
 
-    init(_ source: BackupSource, on channel: Channel, keepAlive: Bool, now: UInt64) {
+    init(_ stream: StateCopy<BackupStream>, on channel: Channel, keepAlive: Bool, now: UInt64) {
         self.keepAlive = keepAlive
         begunAt = now
-        stream = BackupStream(source)
+        self.stream = stream
         sentBefore = channel.sentBytes
     }
 
-    /// The time at which the client is dropped as too slow. A transfer pins a copy of the state in memory, so the
+    /// The time at which the client is dropped as too slow. A transfer holds one of the few places, so the
     /// client must sustain a minimum rate after an initial grace period.
     func deadline(on channel: Channel) -> UInt64 {
         begunAt + ConnectionLimits.backupGraceMilliseconds
@@ -47,7 +47,10 @@ extension HTTPFrontEnd {
     /// Starts streaming the backup. The response head must already be in the output buffer.
     func beginBackup(_ source: BackupSource, on connection: ServedConnection, keepAlive: Bool) {
         let channel = connection.channel
-        connection.activity = .backup(BackupTransfer(source, on: channel, keepAlive: keepAlive, now: gateway.now))
+        let stream = gateway.copy(BackupStream(source), of: source.state, .withoutHistory, for: channel) { [gateway] in
+            gateway.close(channel, because: "too much of the state has changed since this backup began")
+        }
+        connection.activity = .backup(BackupTransfer(stream, on: channel, keepAlive: keepAlive, now: gateway.now))
         channel.isDownloading = true
         channel.resetsIfCutShort = !connection.isChunked
         gateway.markDirty(channel)
@@ -55,18 +58,15 @@ extension HTTPFrontEnd {
 
     /// Requests the next chunk once the output has drained enough, so a slow client holds at most two chunks.
     func continueBackup(_ transfer: BackupTransfer, on connection: ServedConnection) {
-        guard connection.channel.output.count <= connection.channel.streamBytes, let stream = transfer.stream.take()
-        else { return }
-        gateway.offload {
-            var rest = stream
-            let (bytes, isLast) = rest.next() ?? ([], true)
-            return (bytes, isLast ? nil : rest)
-        } then: { [self] (bytes: [UInt8], rest: BackupStream?) in
-            guard case .backup = connection.activity else { return gateway.discard(rest) }
-            transfer.stream = rest
+        guard connection.channel.output.count <= connection.channel.streamBytes, transfer.stream.isAtHand else {
+            return
+        }
+        transfer.stream.lend {
+            $0.next() ?? ([], true)
+        } then: { [self] (bytes: [UInt8], isLast: Bool) in
             transfer.bytes += UInt64(bytes.count)
             connection.channel.output.write { connection.isChunked ? $0.writeChunk(bytes) : $0.writeRaw(bytes) }
-            guard rest == nil else { return gateway.markDirty(connection.channel) }
+            guard isLast else { return gateway.markDirty(connection.channel) }
             if connection.isChunked { connection.channel.output.write { $0.endChunkedBody() } }
             endBackup(transfer, on: connection, abortReason: nil)
             release(connection, keepAlive: transfer.keepAlive && !isStopping)
@@ -74,7 +74,7 @@ extension HTTPFrontEnd {
     }
 
     func endBackup(_ transfer: BackupTransfer, on connection: ServedConnection, abortReason: String?) {
-        if let stream = transfer.stream.take() { gateway.discard(stream) }
+        transfer.stream.end()
         connection.channel.isDownloading = false
         releaseBackup(of: connection)
         gateway.notices.append(

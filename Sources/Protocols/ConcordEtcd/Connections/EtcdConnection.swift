@@ -8,6 +8,8 @@ protocol EtcdConnection: AnyObject {
     var ledger: CallLedger { get }
     var isScheduled: Bool { get set }
     var responseBytesMax: Int { get }
+    /// The most memory that a response takes on its way out.
+    func peakBytes(of response: Response) -> Int
 
     /// Starts the calls that have arrived, and writes what can be sent.
     func run(_ state: StateMachine)

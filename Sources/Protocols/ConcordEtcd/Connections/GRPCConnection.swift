@@ -37,6 +37,7 @@ final class GRPCConnection: EtcdConnection {
     }
 
     var responseBytesMax: Int { CallLimits.responseBytesMax }
+    func peakBytes(of response: Response) -> Int { response.heldBytes }
     private var gateway: Gateway { frontEnd.gateway }
     /// A client that does not read its acknowledgements and responses is not read either.
     private var hasRoom: Bool { channel.output.count < channel.streamBytes }

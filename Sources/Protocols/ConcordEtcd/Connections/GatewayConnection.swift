@@ -36,7 +36,9 @@ final class GatewayConnection: EtcdConnection {
         isChunked = !request.isHTTP10
     }
 
-    var responseBytesMax: Int { CallLimits.gatewayResponseBytesMax }
+    /// The document is half as large again.
+    var responseBytesMax: Int { min(CallLimits.gatewayResponseBytesMax, gateway.limits.builtBytesMax / 3 * 2) }
+    func peakBytes(of response: Response) -> Int { response.heldBytes + GatewayJSON.expectedBytes(of: response) }
     private var gateway: Gateway { frontEnd.gateway }
     private var hasRoom: Bool { channel.unsentBytes < channel.streamBytes }
     private var staysOpen: Bool { keepAlive && !frontEnd.isStopping }
@@ -146,7 +148,7 @@ final class GatewayConnection: EtcdConnection {
         }
         isEncoding = true
         // The document counts from now on, or more reads would be admitted than their documents have room for.
-        let heldBytes = response.heldBytes + GatewayJSON.expectedBytes(of: response)
+        let heldBytes = peakBytes(of: response)
         ledger.responseBytes += heldBytes
         frontEnd.reads.append(call, { _ in { GatewayJSON.document(response, of: type, isStream: isStream) } }) {
             [self] document in

@@ -52,8 +52,8 @@ extension EtcdCall {
                 return (Response(shown, header: header), isStream ? RangeParts(shown, header: header) : nil)
             } then: { [self] (response: Response, parts: RangeParts?) in
                 guard
-                    response.heldBytes <= OverloadLimits.smallBytes
-                        || frontEnd.responses.admits(self, else: { [self] in answerRead(transaction, in: $0) })
+                    frontEnd.responses.admits(
+                        response, of: self, else: { [self] in answerRead(transaction, in: $0) })
                 else { return gateway.discard((response, parts)) }
                 if let parts { sendAll(parts, of: response) } else { reply(response) }
             }

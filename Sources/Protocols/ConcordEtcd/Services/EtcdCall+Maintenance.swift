@@ -137,34 +137,42 @@ extension EtcdCall {
             onEnd = { [frontEnd] _ in frontEnd.snapshotsCount -= 1 }
             submit(.backup(.local, minimum: .zero)) { [self] reply in
                 guard case .backup(let source) = reply.result else { return end(.timeout) }
-                send(PaddedBackup(source, frontEnd.settings), since: gateway.now)
+                if isOpen { send(source) }
             }
         }
     }
 
-    private func send(_ backup: PaddedBackup, since: UInt64) {
-        // A download pins a copy of the state, so it must keep up the rate that Concord's own must.
-        guard gateway.now - since <= 10_000 + backup.count * 1000 / (256 << 10) else {
-            gateway.discard(backup)
+    private func send(_ source: BackupSource) {
+        let backup = gateway.copy(
+            PaddedBackup(source, frontEnd.settings), of: source.state, .withoutHistory, for: channel
+        ) { [self] in
+            end(GRPCStatus(.resourceExhausted, "concord: too much of the state has changed since the snapshot began"))
+        }
+        onEnd = { [onEnd] status in
+            onEnd?(status)
+            backup.end()
+        }
+        send(backup, sentBytes: 0, since: gateway.now)
+    }
+
+    private func send(_ backup: StateCopy<PaddedBackup>, sentBytes: UInt64, since: UInt64) {
+        // A download holds one of the few places, so it must keep up the rate that Concord's own must.
+        guard gateway.now - since <= 10_000 + sentBytes * 1000 / (256 << 10) else {
             return end(GRPCStatus(.deadlineExceeded, "concord: the snapshot was read too slowly"))
         }
-        let work = { @Sendable () -> (parts: [[UInt8]], rest: PaddedBackup) in
-            var rest = backup
-            return (rest.next(), rest)
-        }
-        frontEnd.reads.append(self, { _ in work }) { [self] parts, rest in
+        backup.lend {
+            ($0.next(), $0.count, $0.isEnded)
+        } then: { [self] (parts: [[UInt8]], count: UInt64, isEnded: Bool) in
             for part in parts {
                 var message = Response()
                 message.add(3, bytes: part)
                 send(message)
             }
-            guard !rest.isEnded else {
-                gateway.notices.append(
-                    .backupEnded(bytes: rest.count, milliseconds: gateway.now - since, abortReason: nil))
-                gateway.discard(rest)
+            guard !isEnded else {
+                gateway.notices.append(.backupEnded(bytes: count, milliseconds: gateway.now - since, abortReason: nil))
                 return end(.ok)
             }
-            if isOpen { onDrain = { [self] in send(rest, since: since) } }
+            if isOpen { onDrain = { [self] in send(backup, sentBytes: count, since: since) } }
         }
     }
 }

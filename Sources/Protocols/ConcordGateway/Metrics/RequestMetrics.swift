@@ -54,6 +54,7 @@ package struct GatewayMetrics {
     package var slowMilliseconds = UInt64.max
     var slowRequests: UInt64 = 0
     var slowReadersDropped: UInt64 = 0
+    var copiesRevoked: UInt64 = 0
     private var refusals = [UInt64](repeating: 0, count: OverloadReason.allCases.count)
 
     /// Counts a request that was refused, or put off in a protocol that has no refusal.
@@ -66,6 +67,9 @@ package struct GatewayMetrics {
         page.add(
             .counter, "concord_slow_readers_dropped_total", slowReadersDropped,
             "Connections closed to free the memory of unread responses.")
+        page.add(
+            .counter, "concord_copies_revoked_total", copiesRevoked,
+            "Copies of the state that were taken from slow listings, backups and reads.")
     }
 }
 

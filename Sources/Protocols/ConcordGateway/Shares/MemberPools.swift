@@ -69,6 +69,8 @@ package final class ChannelShare {
     package internal(set) var isProvisional = false
 
     var isWaiting: Bool { holdings.contains { $0.amount > 0 && $0.pool.kind == .waits } }
+    /// The memory of the channel's watches, waits and calls.
+    var waitingBytes: Int { holdings.reduce(0) { $0 + ($1.pool.kind == .waits ? $1.amount * $1.pool.bytesEach : 0) } }
 
     /// The user's name, if it is a token.
     package var tokenText: String? { user.flatMap { $0.isToken ? $0.text : nil } }

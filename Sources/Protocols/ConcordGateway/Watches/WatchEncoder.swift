@@ -84,14 +84,8 @@ package enum WatchLimits {
     /// The interval between scans of all watches while the worker lacks memory: one millisecond for so many watches.
     static let watchesPerScanMillisecond = 1000
     static let holderScanMilliseconds: ClosedRange<UInt64> = 5...250
-    /// A listing whose revision is compacted may go on until this much has been replaced, so that a history of few
-    /// revisions does not keep it from ever ending.
-    static let outlivedBytesMax: UInt64 = 1 << 20
-    static let listingScanMilliseconds: UInt64 = 20
     /// How long a client may leave its output unread before its batch is released for another.
     static let stallMilliseconds: UInt64 = 20
-    /// How many of the less urgent rounds may wait for the worker after their revisions have been compacted.
-    static let compactedRoundsMax = 2
     /// How often one batch is encoded again for a stream. The largest transaction has fewer parts.
     static let releasesMax: UInt8 = 8
 }

@@ -12,20 +12,6 @@ extension WatchHub {
             || gateway.buffered.responses > gateway.limits.responseBytesMax / 4 * 5
     }
 
-    /// Ends the slow listings whose copies keep replaced values in memory. They would end as compacted anyway, once the
-    /// last node is sent.
-    func endOutlivedListings(_ state: StateMachine) {
-        listings = (
-            listings.streams.filter { $0.listingMark != nil }, gateway.now + WatchLimits.listingScanMilliseconds
-        )
-        for stream in listings.streams {
-            guard let mark = stream.listingMark, state.hasOutlived(mark, byBytes: WatchLimits.outlivedBytesMax) else {
-                continue
-            }
-            end(stream, .compacted)
-        }
-    }
-
     /// Frees enough of `budget` for the next job, if a client that reads has to wait for it.
     func reclaim(_ budget: BatchBudget, _ state: StateMachine) {
         let watchesCount = watchers.elements.reduce(0) { $0 + $1.streams.count }

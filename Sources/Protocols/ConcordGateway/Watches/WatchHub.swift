@@ -43,8 +43,8 @@ package final class WatchHub<Encoder: WatchEncoder> {
     private var cachedBytes = 0
     let jobs: WatchJobs<Encoder>
     var nextHolderScan: UInt64 = 0
-    /// The streams that may be sending their initial listing, and when they are next looked at.
-    var listings: (streams: [WatchStream<Encoder>], nextScan: UInt64) = ([], 0)
+    /// The streams whose initial listing has begun in this turn.
+    private var newListings: [WatchStream<Encoder>] = []
     /// The version of the tokens and roles against which all watches were last checked, or are being checked.
     private var accessVersion: UInt128 = 0
     /// The watchers whose rights must be checked again. They are sent nothing before that.
@@ -72,7 +72,7 @@ package final class WatchHub<Encoder: WatchEncoder> {
             let stream = WatchStream(group(of: encoder), start, of: watcher)
             if let sweep { wakeOnce(stream.group, for: sweep.changes) }
             stream.group.append(stream)
-            if start.listing != nil { listings.streams.append(stream) }
+            if start.listing != nil { newListings.append(stream) }
             // A subscriber needs its offset to resume, even if the stream breaks before the first message.
             if start.offset != nil { channel.append(encoder.encode(.progress(start.revision, next: start.offset))) }
             return stream
@@ -189,7 +189,6 @@ package final class WatchHub<Encoder: WatchEncoder> {
         } else if !doubted.isEmpty {
             checkDoubted(state)
         }
-        if !listings.streams.isEmpty, gateway.now >= listings.nextScan { endOutlivedListings(state) }
         for group in jobs.completed {
             for stream in group.streams { markReady(stream.watcher) }
         }
@@ -219,6 +218,7 @@ package final class WatchHub<Encoder: WatchEncoder> {
             markReady(watcher)
         }
         if ready.isEmpty { ready = [] }
+        newListings.drain { $0.keepNodes(of: state, gateway) }
         if isAwake { sendProgress(state) }
     }
 
@@ -267,7 +267,7 @@ package final class WatchHub<Encoder: WatchEncoder> {
         for stream in watcher.streams { leaveGroup(stream) }
         watcher.streams = []
         count -= 1
-        if count == 0 { (ready, doubted, listings.streams, sweep) = ([], [], [], nil) }
+        if count == 0 { (ready, doubted, newListings, sweep) = ([], [], [], nil) }
     }
 
     /// Checks the watchers whose rights may have changed or expired, in as many turns as that takes.
@@ -318,7 +318,7 @@ package final class WatchHub<Encoder: WatchEncoder> {
     }
 
     private func leaveGroup(_ stream: WatchStream<Encoder>) {
-        stream.endListing(gateway)
+        stream.endListing()
         let group = stream.group
         group.remove(stream)
         guard group.streams.isEmpty, slots[group.slot] === group else { return }

@@ -17,7 +17,6 @@ final class WatchJobs<Encoder: WatchEncoder> {
     private let budgets = (states: BatchBudget(), events: BatchBudget())
     private var stateOrders: [Order] = []
     private var rounds: [WatchRound<Encoder>] = []
-    private var checkedFloor = Revision.zero
     private var isEncodingStates = false
     private var isEncodingEvents = false
 
@@ -50,23 +49,15 @@ final class WatchJobs<Encoder: WatchEncoder> {
         _ urgency: WatchUrgency
     ) -> WatchBatch {
         let known = rounds.lastIndex { $0.after == after && $0.through == through }
-        if known == nil { rounds.append(WatchRound(state, after: after, through: through)) }
+        if known == nil {
+            rounds.append(WatchRound(gateway.copy(state, of: state, .whole, for: nil), after: after, through: through))
+        }
         return rounds[known ?? rounds.count - 1].batch(for: group, urgency)
     }
 
     func start(_ state: StateMachine) {
         if mayEncodeStates { startStates(state) }
-        if rounds.count > WatchLimits.compactedRoundsMax { giveUpOldRounds(below: state.historyFloor) }
-        if mayEncodeEvents { startEvents() }
-    }
-
-    /// Each round holds on to a whole history, so only a few that can wait long may outlive their revisions.
-    private func giveUpOldRounds(below floor: Revision) {
-        guard exchange(&checkedFloor, with: floor) != floor else { return }
-        let compacted = rounds.filter { $0.urgency ?? .captured > .keptUp && $0.state != nil && $0.after.next < floor }
-        for round in compacted.dropLast(WatchLimits.compactedRoundsMax) {
-            if let copy = round.state.take() { gateway.discard(copy) }
-        }
+        if mayEncodeEvents { startEvents(state) }
     }
 
     private func startStates(_ state: StateMachine) {
@@ -95,11 +86,12 @@ final class WatchJobs<Encoder: WatchEncoder> {
         }
     }
 
-    private func startEvents() {
+    private func startEvents(_ present: StateMachine) {
         let urgencies = rounds.map { $0.urgency ?? .ordinary }
         guard let place = urgencies.min().flatMap(urgencies.firstIndex) else { return }
         let round = rounds[place]
-        let (state, after, through) = (round.state, round.after, round.through)
+        let (after, through) = (round.after, round.through)
+        let state = round.copy.content ?? (after.next >= present.historyFloor ? present : nil)
         let orders = round.takeOrders()
         let encoders = orders.map { $0.group.encoder }
         isEncodingEvents = true
@@ -113,7 +105,7 @@ final class WatchJobs<Encoder: WatchEncoder> {
             for order in orders.prefix(results.count) { order.batch.isLost = isLost }
             let rest = complete(orders, with: results, charging: budgets.events)
             rounds[place].finish(orders.prefix(results.count), leaving: rest)
-            if rounds[place].urgency == nil, let copy = rounds.remove(at: place).state { gateway.discard(copy) }
+            if rounds[place].urgency == nil { rounds.remove(at: place).copy.end() }
         }
     }
 

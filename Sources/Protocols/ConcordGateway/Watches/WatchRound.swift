@@ -18,15 +18,15 @@ final class WatchRound<Encoder: WatchEncoder> {
 
     let after: Revision
     let through: Revision
-    /// Keeps the revisions from being compacted. It is `nil` once the round has been given up.
-    var state: StateMachine?
+    /// Keeps the revisions from being compacted.
+    let copy: StateCopy<StateMachine>
     /// The orders of each urgency that has any, in parts of at most `WatchLimits.groupsPerTurnMax`.
     private var orders: [WatchUrgency: [[Order]]] = [:]
     /// The batches that are not encoded yet, by the number of their group.
     private var awaited: [Int: WatchBatch] = [:]
 
-    init(_ state: StateMachine, after: Revision, through: Revision) {
-        self.state = state
+    init(_ copy: StateCopy<StateMachine>, after: Revision, through: Revision) {
+        self.copy = copy
         self.after = after
         self.through = through
     }

@@ -16,6 +16,7 @@ final class WatchStream<Encoder: WatchEncoder> {
 
     private final class Listing {
         var rest: WatchListing
+        var nodes: StateCopy<StateMachine>?
         init(_ rest: WatchListing) { self.rest = rest }
     }
 
@@ -103,16 +104,18 @@ final class WatchStream<Encoder: WatchEncoder> {
         return true
     }
 
-    /// Where the history ended when the initial listing began; `nil` unless one is being sent.
-    var listingMark: HistoryMark? {
-        if case .listing(let listing) = sending { listing.rest.mark } else { nil }
+    /// Gives a listing that needs further turns a copy of the nodes. Without one, or once it is revoked, each page has to
+    /// undo the changes since the start, and the history must reach back to them.
+    func keepNodes(of state: StateMachine, _ gateway: Gateway) {
+        guard case .listing(let listing) = sending, !listing.rest.isComplete, listing.rest.revision == state.revision
+        else { return }
+        listing.nodes = gateway.copy(state.nodesOnly, of: state, .nodes, for: watcher.channel)
     }
 
-    /// Stops an initial listing, whose copy of the state may by now be the last owner of its nodes.
-    func endListing(_ gateway: Gateway) {
+    func endListing() {
         guard case .listing(let listing) = sending else { return }
         sending = nil
-        gateway.discard(listing.rest)
+        listing.nodes?.end()
     }
 
     enum Step {
@@ -132,11 +135,14 @@ final class WatchStream<Encoder: WatchEncoder> {
         }
         switch sending {
         case .listing(let listing):
+            guard !listing.rest.isComplete else {
+                endListing()
+                return .bytes(group.encoder.encode(.synced(revision)))
+            }
             let nodes = listing.rest.next(
-                nodesMax: WatchLimits.eventsPerStep, bytesMax: watcher.channel.streamBytes,
-                for: gateway.identify(watcher.principal, in: state))
-            if nodes == nil { endListing(gateway) }
-            return .bytes(group.encoder.encode(nodes.map(WatchNotice.initial) ?? .synced(revision)))
+                in: listing.nodes?.content ?? state, nodesMax: WatchLimits.eventsPerStep,
+                bytesMax: watcher.channel.streamBytes, for: gateway.identify(watcher.principal, in: state))
+            return nodes.map { .bytes(group.encoder.encode(.initial($0))) } ?? .end(.compacted)
         case .batch(let batch): return send(batch, state, gateway)
         case .released(let through):
             return send(group.batch(after: revision, through: through, state, jobs, urgency: urgency), state, gateway)

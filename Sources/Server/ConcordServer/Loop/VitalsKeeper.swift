@@ -37,7 +37,7 @@ struct VitalsKeeper {
         vitals.certificateExpiry = certificateExpiry.map { UInt64(max($0, 1)) } ?? 0
         member.step(.measured(vitals))
         let gateway = member.gateway
-        gateway.limits.fit(intoMemory: vitals.flags.contains(.hasMemoryLimit) ? Int(vitals.memoryBytes) : .max)
+        gateway.limits.fit(intoMemory: vitals.memoryBytes > 0 ? Int(vitals.memoryBytes) : .max)
         let replica = member.replica
         logRoom(of: replica.state, log: log)
         if !gateway.member.isReady { watch.expect(bytes: replica.state.weight + replica.state.historyBytesMax) }

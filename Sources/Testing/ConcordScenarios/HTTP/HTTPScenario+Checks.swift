@@ -227,7 +227,10 @@ extension HTTPScenario {
     }
 
     func checkMetrics() throws {
-        var counters = ["concord_slow_requests_total": 0, "concord_slow_readers_dropped_total": 0]
+        var counters = [
+            "concord_slow_requests_total": 0, "concord_slow_readers_dropped_total": 0,
+            "concord_copies_revoked_total": 0,
+        ]
         for limit in ["queue", "request_bytes", "response_bytes", "connections", "address", "waits"] {
             counters[#"concord_overload_refusals_total{reason="\#(limit)"}"#] = 0
         }

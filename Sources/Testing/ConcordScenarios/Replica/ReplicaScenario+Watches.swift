@@ -48,7 +48,9 @@ extension ReplicaScenario {
             var listing = starts[0].listing
         else { throw Violation("there is no listing") }
         try expect(starts[0].revision, member.status.revision, "the start of the events after a listing")
-        let pages = (0..<4).compactMap { _ in listing.next(nodesMax: 3, bytesMax: 1000, for: .unrestricted) }
+        let state = member.replica.state
+        let pages = (0..<3).compactMap { _ in listing.next(in: state, nodesMax: 3, bytesMax: 1000, for: .unrestricted) }
+        try require(listing.isComplete, "the listing goes on")
         try expect(pages.joined().map(\.key), paths.map(key), "the listing")
         // Watchers read before an entry that may evict much, and after entries that fill half of the history.
         member.replica.trackChanges(true)

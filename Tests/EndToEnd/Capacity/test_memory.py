@@ -1,50 +1,19 @@
 """Members with 256 MiB each take gigabytes of overwrites, and then data until it is refused."""
 import contextlib
 import os
-from collections.abc import Iterator
 from pathlib import Path
 
-from launcher import Member, check, equal
+from confinement import confined
+from launcher import check, equal
 from operated import MEBIBYTE, Cluster
 
 LIMIT = 256 * MEBIBYTE
 KEYS, VALUE_BYTES = 200, 100_000
 
 
-@contextlib.contextmanager
-def control_groups() -> Iterator[dict[str, Path]]:
-    """Yields a limited group below the own one for each member, or none if the machine does not allow that."""
-    groups: dict[str, Path] = {}
-    for line in Path("/proc/self/cgroup").read_text().splitlines():
-        _, controllers, path = line.split(":", 2)
-        for name in "abc" if controllers in ("memory", "") else "":
-            group = Path(f"/sys/fs/cgroup/{controllers}{path}/{Path.cwd().name}-{name}")
-            with contextlib.suppress(OSError):
-                group.mkdir()
-                limit = group / ("memory.limit_in_bytes" if controllers else "memory.max")
-                if limit.exists():
-                    limit.write_text(str(LIMIT))
-                    groups[name] = group
-                else:
-                    group.rmdir()
-    try:
-        yield groups
-    finally:
-        for group in groups.values():
-            group.rmdir()
-
-
 def main(gigabytes: float = 5.0) -> None:
-    with control_groups() as groups, contextlib.ExitStack() as stack:
-        def confine(member: Member) -> None:
-            stack.callback(lambda: member.process.kill())
-            if member.name in groups:
-                member.wrapper = ["sh", "-c", f'echo $$ >{groups[member.name]}/cgroup.procs && exec "$@"', "-"]
-            else:
-                member.flags += ["--memory", str(LIMIT)]
-
-        print("the limit is a control group's" if groups else "the limit is --memory, checked against the peak")
-        cluster = Cluster(confine)
+    with contextlib.ExitStack() as stack:
+        cluster = Cluster(lambda member: stack.enter_context(confined(member, LIMIT)))
         peaks = overwrite(cluster, gigabytes)
         grow(cluster)
         peaks += [member.process.memory() for member in cluster.members]

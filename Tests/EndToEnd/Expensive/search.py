@@ -10,7 +10,7 @@ from typing import NamedTuple, Self
 
 from choices import MIB, Choices, Values, changed, number_in
 from launcher import sandbox
-from server import Cost, Overworked, Server
+from server import Cost, Overworked, Refused, Server
 from world import World
 from world_consul import Catalog, ConsulKeys
 from world_coordination import Access, Locks, Topics
@@ -112,18 +112,22 @@ class Trial:
         case = Case(self.world.name, self.state, [*self.changes, step])
         if make.kind == "write":
             self.changes.append(step)
-        return Result(case, self.measure(lambda: self.server.send(requests, token).is_success))
+        try:
+            return Result(case, self.measure(lambda: self.server.send(requests, token).is_success))
+        except (AssertionError, OSError) as error:
+            error.add_note(f"in the case {json.dumps(case)}")
+            raise
 
 
 @contextlib.contextmanager
-def trial_of(world: str, state: Choices) -> Iterator[Trial]:
-    with sandbox(), contextlib.closing(Server()) as server:
-        yield Trial(WORLDS[world], state, server)
+def trial_of(world: str, state: Choices, memory_mib: int) -> Iterator[Trial]:
+    with sandbox(), contextlib.ExitStack() as stack:
+        yield Trial(WORLDS[world], state, Server(stack, memory_mib))
 
 
-def replay(case: Case) -> Result:
+def replay(case: Case, memory_mib: int = 0) -> Result:
     source = random.Random(0)
-    with trial_of(case.world, Choices(source, case.state)) as trial:
+    with trial_of(case.world, Choices(source, case.state), memory_mib) as trial:
         result = trial.building
         for rule, values in case.steps:
             if rule != "build" and not trial.is_over:
@@ -131,16 +135,17 @@ def replay(case: Case) -> Result:
         return result
 
 
-def confirmed(result: Result) -> Result:
+def confirmed(result: Result, memory_mib: int) -> Result:
     """Replays a long turn on a new member. A virtual machine may charge a thread for its host's time."""
     if not 1 < result.excess("turn") <= DOUBTFUL_EXCESS:
         return result
-    turn_ms = min(result.cost.turn_ms, replay(result.case).cost.turn_ms)
+    turn_ms = min(result.cost.turn_ms, replay(result.case, memory_mib).cost.turn_ms)
     return Result(result.case, result.cost._replace(turn_ms=turn_ms))
 
 
 class Search:
-    def __init__(self, seed: int, worlds: list[str]) -> None:
+    def __init__(self, seed: int, worlds: list[str], memory_mib: int) -> None:
+        self.memory_mib = memory_mib
         self.source = random.Random(seed)
         self.rotation = [world for world in ROTATION if world.name in worlds]
         # By kind and measure: the dearest cases so far, and those that exceed a limit.
@@ -170,13 +175,17 @@ class Search:
         state = Choices(self.source, changed(parent.case.state, self.source) if parent else {})
         began = time.monotonic()
         try:
-            with trial_of(world.name, state) as trial:
+            with trial_of(world.name, state, self.memory_mib) as trial:
                 self.record(trial.building, {})
                 self.explore(trial, parent, max(READING_SECONDS, 0.4 * (time.monotonic() - began)))
             self.state_seconds[json.dumps(state.used)] = time.monotonic() - began
             self.confirm()
-        except (AssertionError, OSError):
+        except (AssertionError, OSError) as error:
             self.suspects = {}
+            # A small member has no room for some states.
+            if self.memory_mib and isinstance(error, Refused):
+                print(f"skipped a state: {error}", flush=True)
+                return
             self.failures_count += 1
             print("failed in the state", json.dumps([world.name, state.used, []]))
             print(traceback.format_exc(), flush=True)
@@ -233,7 +242,7 @@ class Search:
             if known and result.amount(measure) < 2 * known.amount(measure):
                 continue
             if measure == "turn":
-                first, result = result, confirmed(result)
+                first, result = result, confirmed(result, self.memory_mib)
                 if result.excess(measure) <= 1:
                     print(f"not repeated ({result.cost.turn_ms:.0f} ms): {first.describe(measure)}", flush=True)
             if result.excess(measure) > 1:
@@ -251,8 +260,8 @@ class Search:
         return sorted(results, key=lambda result: -result.amount(measure))
 
 
-def is_cheap(case: str) -> bool:
+def is_cheap(case: str, memory_mib: int = 0) -> bool:
     """Measures a case, which is given as the search has printed it."""
-    result = confirmed(replay(Case.parse(case)))
+    result = confirmed(replay(Case.parse(case), memory_mib), memory_mib)
     print(*(result.describe(measure).split(":")[0] for measure in MEASURES), sep=", ")
     return max(result.excess("turn"), result.excess("memory")) <= 1

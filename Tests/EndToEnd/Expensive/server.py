@@ -9,7 +9,9 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+from bystander import Bystander
 from choices import MIB
+from confinement import confined
 from launcher import Member, check, free_port
 from protocols import Answer, Connection, Request, connect, http, port_flags
 
@@ -35,11 +37,19 @@ class Overworked(Exception):
     """The member has not finished a step in `WORK_SECONDS_MAX`."""
 
 
+class Refused(AssertionError):
+    """The member has refused a part of the state."""
+
+
 class Server:
-    def __init__(self) -> None:
+    def __init__(self, stack: contextlib.ExitStack, memory_mib: int = 0) -> None:
+        """With a limit of memory, a bystander holds locks. The member ends with the stack."""
         self.member, self.dns_port = Member(), free_port()
         self.member.flags += ["--admin-socket", self.member.admin_socket, *port_flags(self.member, self.dns_port)]
+        if memory_mib:
+            stack.enter_context(confined(self.member, memory_mib * MIB))
         self.member.start().require_tokens()
+        self.bystander = stack.enter_context(contextlib.closing(Bystander(self.member))) if memory_mib else None
         self.admin = str(self.member.token)
         self.proc = Path(f"/proc/{self.member.process.pid}")
         names = {}
@@ -53,6 +63,7 @@ class Server:
         self.observer, self.observed_at = self.connect("http", self.admin), time.monotonic()
         self.turns = self.read_turns()
         self.begin()
+        stack.callback(self.close)
 
     def connect(self, protocol: str, token: str) -> Connection:
         return connect(protocol, self.member, self.dns_port, token, PATIENCE)
@@ -74,7 +85,8 @@ class Server:
                 connection.send(request)
             for connection, request in zip(connections, group):
                 answers.append(connection.receive())
-                check(answers[-1].is_success, f"{request.head[:80]} has failed: {answers[-1].start[:300]!r}")
+                if not answers[-1].is_success:
+                    raise Refused(f"{request.head[:80]} has failed: {answers[-1].start[:300]!r}")
         # A session would take its nodes with it.
         self.held += connections
         return answers
@@ -149,6 +161,8 @@ class Server:
     def work(self) -> list[float]:
         """Returns the milliseconds that each thread has run."""
         check(self.member.process.is_running(), f"the member has exited with {self.member.process.returncode}")
+        if self.bystander:
+            self.bystander.check()
         return [int(os.pread(file, 128, 0).split()[0]) / 1e6 for file in self.files["schedstat"]]
 
     def work_since_begin(self) -> list[float]:

@@ -1,7 +1,8 @@
 """Searches for requests within the limits that hold the event loop or take too much memory.
 
 Starts one member after the other, with tokens and every port, and builds a state in each. Fails if a turn takes more
-than 50 ms of processor time, or memory exceeds its budget.
+than 50 ms of processor time, or memory exceeds its budget. With --memory-mib, each member has that real limit, and the
+search also fails if one is killed, or if a bystander loses a lock in any protocol.
 """
 import random
 import re
@@ -19,11 +20,11 @@ def missing(patterns: tuple[str, ...], search: Search) -> list[str]:
 
 
 def main(seed: int = SEED, seconds: float = 1800.0, world: tuple[str, ...] = (), top: int = 3,
-         expect: tuple[str, ...] = ()) -> bool:
+         expect: tuple[str, ...] = (), memory_mib: int = 0) -> bool:
     """Shows the top cases for each measure. With --expect, it ends as soon as each pattern matches a finding."""
     check(set(world) <= set(WORLDS), f"the worlds are {', '.join(WORLDS)}")
     print(f"seed {seed}", flush=True)
-    search, began = Search(seed, world or list(WORLDS)), time.monotonic()
+    search, began = Search(seed, world or list(WORLDS), memory_mib), time.monotonic()
     while time.monotonic() < began + seconds and (not expect or missing(expect, search)):
         search.explore_next_state()
     for measure in MEASURES:

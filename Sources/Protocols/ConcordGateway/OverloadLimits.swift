@@ -52,6 +52,8 @@ package struct OverloadLimits: Sendable {
     package static let streamOutputBytes = 256 << 10
     /// More than this is encoded on the worker thread, where it cannot delay a heartbeat. It takes about 2 ms.
     package static let inlineBytesMax = 512 << 10
+    /// A response that waits for the worker counts with one part in this many of its size.
+    package static let waitingResponseShare = 2
     /// What a node, an event or an instance counts towards that, besides its key and value.
     package static let itemBytes = ReplicaLimits.itemBytes
     /// The timeout of a shared read barrier, after which it must be requested again.

@@ -1,7 +1,7 @@
 package import ConcordModel
 
 // Roughly the sizes of responses, and so the work of encoding them. Counting stops beyond `limit`, because thousands of
-// replies may carry the same long list.
+// replies may carry the same long list. The remaining items are then taken to be like those before them.
 
 extension QueryResult {
     package func responseBytes(limit: Int) -> Int {
@@ -47,9 +47,9 @@ extension Array {
     /// - Parameter bytes: returns the size of an item's key and value.
     package func responseBytes(limit: Int, _ bytes: (Element) -> Int) -> Int {
         var total = 0
-        for item in self {
+        for (position, item) in enumerated() {
             total += ReplicaLimits.itemBytes + bytes(item)
-            if total > limit { break }
+            if total > limit { return total + total / (position + 1) * (count - position - 1) }
         }
         return total
     }

@@ -31,10 +31,12 @@ extension HTTPFrontEnd {
             gateway.exceedsResponseBytes(for: connection.channel)
         {
             refuseRead(exchange)
-        } else if bytes > HTTPCompression.bodyBytesMin,
-            bytes > OverloadLimits.inlineBytesMax || compression(of: reply, on: connection) != nil
-        {
-            respondFromWorker(with: reply, to: exchange, holding: OverloadLimits.outputBytesMax)
+        } else if bytes > OverloadLimits.inlineBytesMax {
+            // Few of the waiting responses exist at once, but the worker can build them faster than they are freed.
+            let heldBytes = max(OverloadLimits.outputBytesMax, bytes / OverloadLimits.waitingResponseShare)
+            respondFromWorker(with: reply, to: exchange, holding: heldBytes)
+        } else if bytes > HTTPCompression.bodyBytesMin, compression(of: reply, on: connection) != nil {
+            respondFromWorker(with: reply, to: exchange, holding: bytes)
         } else if exchange.pending.repeatsManyLabels {
             respondFromWorker(with: reply, to: exchange, holding: connection.requestBytes)
         } else {

@@ -39,7 +39,7 @@ import Testing
 
     @Test func `a document that is cut short lacks members, and traps nowhere`() {
         let whole = Array(#"{"list":["x",{"a":"\u00e4"},12],"last":true}"#.utf8)
-        for count in 0..<whole.count - 5 {
+        for count in 0..<whole.count {
             let json = TrustedJSON(Array(whole.prefix(count)))
             #expect(json[Array("last".utf8)].isNull && json.string == nil && json.elements.isEmpty)
             #expect([0, 3].contains(json[Array("list".utf8)].elements.count))

@@ -50,7 +50,9 @@ package struct TrustedJSON: Sendable {
     package func forEachMember(_ visit: (_ name: Range<Int>, _ value: TrustedJSON) -> Void) {
         var scanner = JSONScanner(bytes, at: range.lowerBound)
         guard !range.isEmpty, scanner.take("{") else { return }
-        while let name = try? scanner.rawString(), scanner.take(":"), let value = try? scanner.skipTrustedValue() {
+        while let name = try? scanner.rawString(), scanner.take(":"), let value = try? scanner.skipTrustedValue(),
+            value.upperBound < bytes.count
+        {
             visit(name, TrustedJSON(bytes, in: value))
             guard scanner.take(",") else { return }
         }

@@ -141,20 +141,22 @@ extension StateScenario {
 
     /// A scan for a watcher ends after 2,000 events, or before a revision that has more.
     private func checkLongScans() throws {
-        let quiet = WatchSubject.subtree(path("/quiet"))
+        // The second has too many keys to follow each.
+        let (quiet, wide) = (WatchSubject.subtree(path("/quiet")), WatchSubject.children(.root))
         for count in 1998...2002 {
             for number in (count == 1998 ? 1 : count)...count { try must(put("/t/\(number)")) }
             let isLong = count + 1 > 2000
             let found = [state.hasChanged(quiet, since: .zero), state.subjectsChanged(since: .zero) == nil]
             try expect(found, [isLong, isLong], "whether \(count + 1) events are too many")
-            let through = state.events(of: quiet, after: .zero, limit: 1).through
+            try expect(state.events(of: quiet, after: .zero, limit: 1).through, state.revision, "a quiet subtree")
+            let through = state.events(of: wide, after: .zero, limit: 9).through
             try expect(through, Revision(UInt64(min(count, 1999))), "the end of a scan")
             try aside {
                 let before = state.revision
                 try must(put("/a"))
                 try must(deleteTree("/t"))
                 try expect(state.largeRevision(after: before.next), isLong ? state.revision : nil, "a large revision")
-                let through = state.events(of: quiet, after: before, limit: 1).through
+                let through = state.events(of: wide, after: before, limit: 9).through
                 try expect(through, isLong ? before.next : state.revision, "the end of a scan")
                 try expect(state.changedInstances(after: before.next, limit: 1) == nil, isLong, "the changed instances")
             }

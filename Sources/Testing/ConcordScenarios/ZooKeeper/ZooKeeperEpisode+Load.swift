@@ -194,6 +194,9 @@ extension ZooKeeperEpisode {
     /// A connection that the member ends gets the notifications that have waited for a reply.
     private func endDuringListing(writer: Link) throws {
         let link = try connect()
+        // The member would answer at once with the list that it has kept.
+        write([Write(.delete, "/a/4998"), Write(.create, "/a/5001")], on: writer)
+        try check()
         addWatch("/a", on: link)
         try check()
         cluster.holdsJobs = true

@@ -1,6 +1,7 @@
 import ConcordScenarios
 import ConcordScripted
 import ConcordConsul
+import ConcordGateway
 import Testing
 
 /// A request for few items can still compare many bytes. That work leaves the event loop, and has a limit.
@@ -74,6 +75,27 @@ import Testing
         consul.holdsJobs = true
         consul.pass(30)
         #expect(reader.status == 200 && reader.body.contains("app/19"))
+    }
+
+    @Test func `a large read waits for one job of a user with very many, and finds a place`() {
+        var settings = ConsulSettings()
+        settings.inlineBytes = 0
+        let consul = ConsulHarness(settings)
+        consul.fetch("PUT /v1/kv/a", "value")
+        consul.holdsJobs = true
+        let read = #"PUT /v1/txn [{"KV":{"Verb":"get","Key":"a"}}]"#
+        let flood = (0..<1002).map { _ in consul.dialHTTP(from: "10.0.0.8") }
+        for client in flood { client.send(read) }
+        consul.pass(30)
+        let other = consul.dialHTTP(from: "10.0.0.9")
+        other.send(read)
+        consul.pass(30)
+        #expect(flood.contains { $0.status == 429 } && other.status == 0)
+        for _ in 0..<3 {
+            consul.gateway.runOldestJob()
+            consul.pass(1)
+        }
+        #expect(other.status == 200)
     }
 
     /// No estimate had foreseen that a reply repeats these.

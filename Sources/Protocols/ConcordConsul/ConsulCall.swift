@@ -205,8 +205,9 @@ final class ConsulCall {
         then finish: @escaping (Value) throws(ConsulReply) -> Void
     ) throws(ConsulReply) {
         guard isLarge else { return try finish(work()) }
-        guard !frontEnd.jobs.isFull else { throw .overloaded }
-        frontEnd.jobs.append(while: { [self] in isOpen }, { _ in { Result(catching: work) } }) { [self] result in
+        guard !frontEnd.jobs.isFull(for: exchange.channel) else { throw .overloaded }
+        frontEnd.jobs.append(for: exchange.channel, while: { [self] in isOpen }, { _ in { Result(catching: work) } }) {
+            [self] result in
             attempt { () throws(ConsulReply) in try finish(result.get()) }
         }
     }
@@ -217,12 +218,12 @@ final class ConsulCall {
         let render = compressing(plain) ?? plain
         let finish = { [self] (reply: ConsulReply) in isRead ? respond(read: reply) : respond(reply) }
         if let reply = settings.attempt({ try render(state, &$0) }) { return finish(reply) }
-        guard !frontEnd.jobs.isFull else { throw .overloaded }
+        guard !frontEnd.jobs.isFull(for: exchange.channel) else { throw .overloaded }
         let bytesMax = gateway.limits.builtBytesMax
         let prepare: (StateMachine) -> @Sendable () -> ConsulReply = { [settings] state in
             { settings.run(on: state, bytesMax: bytesMax) { try render(state, &$0) } ?? .tooMuchWork }
         }
-        frontEnd.jobs.append(while: { [self] in isOpen }, prepare, then: finish)
+        frontEnd.jobs.append(for: exchange.channel, while: { [self] in isOpen }, prepare, then: finish)
     }
 
     /// - Returns: `nil` unless the caller asks for compressed replies.

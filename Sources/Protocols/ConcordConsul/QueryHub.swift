@@ -282,7 +282,7 @@ final class QueryHub {
                     ?? StepBudget.without { try Answer(read, state, refusal: .tooMuchWork, &$0) }
             }
         }
-        jobs.append(while: { true }, prepare) { [self] answer in
+        jobs.append(for: view.pending.first?.exchange.channel, while: { true }, prepare) { [self] answer in
             view.isRendering = false
             enqueue(view)
             guard let answer else { return }

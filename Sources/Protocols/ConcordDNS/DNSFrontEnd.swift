@@ -164,16 +164,20 @@ package final class DNSFrontEnd<ReturnPath>: FrontEnd {
         if let source, let service = known.service(for: label, from: source, in: state, now: gateway.now) {
             return answer(with: service, isNew: false)
         }
-        @Sendable func read(_ budget: inout StepBudget) throws -> DNSService {
+        @Sendable func read(_ state: StateMachine, _ budget: inout StepBudget) throws -> DNSService {
             let addresses = try query.addresses(in: state, &budget)
             try budget.spend(addresses.count * DNSLimits.stepsPerAddress)
             return DNSService(addresses)
         }
-        if let service = ConsulSettings().attempt(read) { return answer(with: service, isNew: true) }
-        gateway.offload {
+        if let service = ConsulSettings().attempt({ try read(state, &$0) }) {
+            return answer(with: service, isNew: true)
+        }
+        let copy = gateway.copy(state, of: state, .whole, for: nil) { [self] in finish(label, .failure(.serverFailure))
+        }
+        copy.lend(isLast: true) { state in
             // A name selects by one tag at most, so this work grows only with the service.
             var budget = StepBudget(steps: StepBudget.unlimited)
-            return (service: try? read(&budget), steps: StepBudget.unlimited - budget.stepsLeft)
+            return (service: try? read(state, &budget), steps: StepBudget.unlimited - budget.stepsLeft)
         } then: { [self] in
             let count = $0.steps / DNSLimits.stepsPerInstance
             guard let service = $0.service else {

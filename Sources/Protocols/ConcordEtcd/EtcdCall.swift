@@ -185,7 +185,7 @@ final class EtcdCall {
     func offload<Result: Sendable>(
         _ work: @escaping @Sendable (StateMachine) -> Result, then finish: @escaping (Result) -> Void
     ) {
-        guard !frontEnd.reads.isFull else { return refuse(.queue) }
+        guard !frontEnd.reads.isFull(for: channel) else { return refuse(.queue) }
         frontEnd.reads.append(self, { state in { work(state) } }) { [self] result in if isOpen { finish(result) } }
     }
 
@@ -325,7 +325,7 @@ extension JobQueue {
         _ call: EtcdCall, _ prepare: @escaping (StateMachine) -> @Sendable () -> Result,
         then finish: @escaping (Result) -> Void
     ) {
-        append(while: { call.connection != nil }, prepare, then: finish)
+        append(for: call.channel, while: { call.connection != nil }, prepare, then: finish)
     }
 }
 

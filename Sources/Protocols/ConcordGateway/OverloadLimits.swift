@@ -69,6 +69,8 @@ package struct OverloadLimits: Sendable {
     static let barrierRetryMilliseconds: UInt64 = 50
     /// The jobs that may wait in one `JobQueue`.
     static let waitingJobsMax = 1000
+    /// A user with fewer jobs than this may exceed that.
+    static let lightUserJobsMax = 16
 
     /// A turn of this length halves the number of admitted requests, down to the minimum. Their replies come in one
     /// turn, which on a slow machine could outlast an election timeout.

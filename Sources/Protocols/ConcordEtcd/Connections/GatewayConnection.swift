@@ -110,7 +110,7 @@ final class GatewayConnection: EtcdConnection {
             GatewayJSON.messages(of: method.request, in: body, isStream: method.hasRequestStream)
         }
         guard request.body.count > CallLimits.inlineJSONBytesMax else { return start(call, with: parse(), state) }
-        guard !frontEnd.reads.isFull else { return call.refuse(.queue) }
+        guard !frontEnd.reads.isFull(for: call.channel) else { return call.refuse(.queue) }
         frontEnd.reads.append(call, { _ in parse }) { [self] parsed in
             call.withState { [self] state in start(call, with: parsed, state) }
         }

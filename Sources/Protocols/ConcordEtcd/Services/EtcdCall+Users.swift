@@ -49,7 +49,7 @@ extension EtcdCall {
     private func deriveToken(
         of name: [UInt8], password: [UInt8], salt: [UInt8], then finish: @escaping ([UInt8]) -> Void
     ) {
-        guard !frontEnd.passwords.isFull else { return refuse(.queue) }
+        guard !frontEnd.passwords.isFull(for: channel) else { return refuse(.queue) }
         let iterations = salt.prefix(4).reduce(0 as UInt32) { $0 << 8 | UInt32($1) }
         let derive = frontEnd.settings.deriveKey
         frontEnd.passwords.append(self, { _ in { derive(password, salt, iterations) } }) { key in

@@ -73,6 +73,8 @@ extension StateScenario {
         guard case .transaction(true, _) = response(to: transaction(comparisons: 182, reads: 20)) else {
             throw Violation("the comparisons have used up the steps of the reads")
         }
+        // With fewer keys, a count would look at those instead of the events.
+        for number in 0..<300 { try must(etcd(.put(EtcdPut(key + bytes("\(number)"), [])))) }
         try expect(response(to: transaction(comparisons: 0, reads: 1600)), .tooLarge, "reads beyond the budget")
     }
 

@@ -100,7 +100,7 @@ import Testing
         for _ in 0..<3 {
             let reply = Reply()
             first = first ?? reply
-            queue.append(while: { true }, { _ in { 0 } }, then: { _ in withExtendedLifetime(reply) {} })
+            queue.append(for: nil, while: { true }, { _ in { 0 } }, then: { _ in withExtendedLifetime(reply) {} })
         }
         queue.serve(member.state)
         #expect(first != nil)

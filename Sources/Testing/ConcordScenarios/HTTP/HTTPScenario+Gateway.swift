@@ -83,7 +83,9 @@ extension HTTPScenario {
     func queueJobs(_ stub: Stub) throws {
         let queue = JobQueue(stub.gateway)
         var results: [Int] = []
-        for number in 0..<2 { queue.append(while: { true }, { _ in { number } }, then: { results.append($0) }) }
+        for number in 0..<2 {
+            queue.append(for: nil, while: { true }, { _ in { number } }, then: { results.append($0) })
+        }
         let counts = (0..<3).map { _ in
             queue.serve(cluster.state)
             return stub.runJobs()

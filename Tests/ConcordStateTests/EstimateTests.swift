@@ -23,6 +23,22 @@ import Testing
         }
     }
 
+    @Test func `the guess for a search counts the keys in its range, in each key space`() {
+        var machine = StateMachine()
+        _ = machine.apply(Command(operation: .raiseFeatureLevel(6)))
+        let range = EtcdRange(prefix: [1])
+        let searches: [Operation] = [
+            .consul(.transaction([ConsulStep(.getTree, [1])])),
+            .etcd(.transaction(EtcdTransaction(then: [.read(EtcdRead(range))]))),
+        ]
+        func guesses() -> [Int] { searches.map { machine.guessedSteps(of: $0, limit: 1 << 20) } }
+        for key: [UInt8] in (0..<50).map({ [1, $0] }) + [[0], [2]] {
+            _ = machine.apply(Command(operation: .consul(.transaction([ConsulStep(.set, key)]))))
+            _ = machine.apply(Command(operation: .etcd(.transaction(EtcdTransaction(then: [.put(EtcdPut(key, []))])))))
+        }
+        #expect(guesses() == [50 * StateLimits.stepsPerNode, 50 * StateLimits.stepsPerNode])
+    }
+
     @Test func `a ZooKeeper multi of many checks is long work`() {
         let steps = [ZNodeStep](repeating: .check(.root, version: -1), count: 10 * Self.limit)
         let write = SessionWrite(attachment: ZNodeClient().attachment, identities: [], requests: [steps])

@@ -55,7 +55,7 @@
     /// Copying this many bytes of an answer takes as long as a step.
     static let answerBytesPerStep = 256
     /// What a node, an event or an instance adds to a response, besides its key and value.
-    package static let itemBytes = 256
+    @inlinable package static var itemBytes: Int { 256 }
     /// The longest list of effects, commands or reads whose storage is kept for the next turn.
     static let keptEffectsMax = 4096
     /// The lock claims whose waiters a turn answers. Each takes a response and a system call.

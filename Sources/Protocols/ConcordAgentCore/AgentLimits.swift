@@ -13,6 +13,9 @@ package enum AgentLimits {
     package static let copiedBytesMax = 16 << 10
     /// How often the timeouts of the connections are checked.
     package static let sweepMilliseconds: UInt64 = 1000
+    /// After how many sweeps without a frame a multiplexed connection with streams gets a ping, and counts as lost.
+    package static let sweepsBeforePing = 2
+    package static let silentSweepsMax = 5
     /// Timers fire together at most this often, because finding them takes a pass over all.
     package static let timerMilliseconds: UInt64 = 10
     /// The DNS queries over UDP that wait for a member. Further ones are answered from the cache, or fail.
@@ -26,6 +29,10 @@ package enum AgentLimits {
     static let survivorMilliseconds: UInt64 = 1500
     /// That of an import, the largest request of a member.
     package static let bodyBytesMax = 16 << 20
+    /// What the bodies of large requests may hold together before they take turns.
+    package static let uploadBytesMax = 4 << 20
+    /// An upload that sends nothing for this long is closed if others wait for it.
+    package static let stallMilliseconds: UInt64 = 1000
     /// Callers of one wait share an answer up to this size, which holds the largest of Consul's values.
     package static let sharedBytesMax: UInt64 = 1 << 20
     /// Consul's default and longest `wait`. No longer wait is shared.

@@ -294,7 +294,7 @@ final class ConsulCall {
 
     /// A read can be refused if there is no memory for its response.
     func respond(read reply: ConsulReply, index: UInt64? = nil) {
-        gateway.dropSlowReaders()
+        gateway.makeRoom(forResponseOf: reply.response.body.count, on: exchange.channel)
         guard
             reply.response.body.count <= OverloadLimits.smallBytes
                 || gateway.admitsResponse(of: reply.response.body.count, on: exchange.channel)

@@ -12,7 +12,8 @@ enum ResponseWait {
 
 /// The large reads that wait until clients have read earlier responses. etcd's clients do not retry a refusal.
 ///
-/// Connections take turns, and one read runs again at a time, so that the limit is passed by at most one response.
+/// Users take turns, and so do the connections of each. One read runs again at a time, so that the limit is passed by at
+/// most one response.
 final class ResponseQueue {
     struct Place {
         weak var call: EtcdCall?
@@ -29,18 +30,31 @@ final class ResponseQueue {
 
     private var next: Int? {
         if case .served = served?.responseWait { return nil }
+        var lightest = Int.max
         return connections.firstIndex { connection, channel in
-            guard case .queued(_, let bytes, _) = connection.waiting.first?.call?.responseWait else {
-                return hasRoom(for: 0, connection, channel)
-            }
-            return hasRoom(for: bytes, connection, channel)
+            guard isWithinHalf(connection) else { return false }
+            // A read that lacks room is not passed by those of heavier users, or it would never get any.
+            let load = gateway.responseBytes(ofUserOn: channel)
+            lightest = min(lightest, load)
+            return load == lightest && gateway.admitsResponse(of: ResponseQueue.wantedBytes(connection), on: channel)
         }
     }
 
+    private static func wantedBytes(_ connection: CallLedger) -> Int {
+        if case .queued(_, let bytes, _) = connection.waiting.first?.call?.responseWait { bytes } else { 0 }
+    }
+
     /// One connection may take half of the memory for responses.
+    private func isWithinHalf(_ connection: CallLedger) -> Bool {
+        connection.responseBytes <= gateway.limits.responseBytesMax / 2
+    }
+
     private func hasRoom(for bytes: Int, _ connection: CallLedger, _ channel: Channel) -> Bool {
-        gateway.admitsResponse(of: bytes, on: channel)
-            && connection.responseBytes <= gateway.limits.responseBytesMax / 2
+        isWithinHalf(connection) && gateway.admitsResponse(of: bytes, on: channel)
+            && !connections.contains {
+                isWithinHalf($0.ledger)
+                    && gateway.responseBytes(ofUserOn: $0.channel) < gateway.responseBytes(ofUserOn: channel)
+            }
     }
 
     /// Returns whether a call may send a large response now. Otherwise `again` runs in the call's turn.
@@ -69,7 +83,8 @@ final class ResponseQueue {
 
     /// Serves one read a turn, because its response is accounted for only when it has run again.
     func serve() {
-        guard !connections.isEmpty, let position = next else { return }
+        guard !connections.isEmpty else { return }
+        guard let position = next else { return makeRoom() }
         let (connection, channel) = connections.remove(at: position)
         while let place = connection.waiting.popFirst() {
             guard let call = place.call, case .queued(_, _, let again) = call.responseWait else { continue }
@@ -79,5 +94,15 @@ final class ResponseQueue {
             break
         }
         if connection.waiting.isEmpty { connection.waiting = [] } else { connections.append((connection, channel)) }
+        let own = connections.filter { gateway.haveSameUser($0.channel, channel) }
+        connections = connections.filter { !gateway.haveSameUser($0.channel, channel) } + own
+    }
+
+    private func makeRoom() {
+        let lightest = connections.min {
+            gateway.responseBytes(ofUserOn: $0.channel) < gateway.responseBytes(ofUserOn: $1.channel)
+        }
+        guard let (connection, channel) = lightest else { return }
+        gateway.makeRoom(forResponseOf: ResponseQueue.wantedBytes(connection), on: channel)
     }
 }

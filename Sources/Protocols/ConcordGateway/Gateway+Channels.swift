@@ -145,11 +145,26 @@ extension Gateway {
     /// Closes the channels of heavy users that have been behind the longest, until the rest fit.
     /// Call this before refusing a response, or readers that stay just below the limit could keep all others out.
     package func dropSlowReaders() {
-        guard exceedsResponseBytes, now >= nextSlowReaderScan else { return }
+        guard exceedsResponseBytes else { return }
+        dropSlowReaders(where: exceedsResponseBytes(for:))
+    }
+
+    /// A very large response needs more than the margin. So it also displaces the slow readers of a heavier user who
+    /// holds most of the budget.
+    package func makeRoom(forResponseOf bytes: Int, on channel: Channel) {
+        dropSlowReaders()
+        guard !admitsResponse(of: bytes, on: channel) else { return }
+        dropSlowReaders { slow in
+            responseBytes(ofUserOn: slow) > max(responseBytes(ofUserOn: channel), limits.responseBytesMax / 2)
+                && !admitsResponse(of: bytes, on: channel)
+        }
+    }
+
+    private func dropSlowReaders(where isInTheWay: (Channel) -> Bool) {
+        guard now >= nextSlowReaderScan else { return }
         nextSlowReaderScan = now + OverloadLimits.scanMilliseconds
         let slow = channels.elements.filter(isSlowReader)
-        for channel in slow.sorted(by: { $0.unreadSince ?? 0 < $1.unreadSince ?? 0 })
-        where exceedsResponseBytes(for: channel) {
+        for channel in slow.sorted(by: { $0.unreadSince ?? 0 < $1.unreadSince ?? 0 }) where isInTheWay(channel) {
             dropSlowReader(channel)
         }
     }

@@ -11,7 +11,8 @@ import socketserver
 import struct
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from http.client import HTTPResponse
 
 from launcher import LOOPBACK, PATIENCE, PROGRAMS, Member, Process, check, equal, form_secure, free_port, until
@@ -97,10 +98,12 @@ def main() -> None:
     own_times(agent, member)
     unread_streams(agent, member)
     odd_callers(agent)
+    uploads(Agent(member.url, *flags))
     few_places(Agent(member.url, *flags, descriptors=512), member)
     plain = Member("plain").start().at_highest_level()
     malformed_frames(plain)
     without_multiplexing(plain)
+    silent_connection(plain)
     stopping_member(agent, member)
 
 
@@ -239,19 +242,65 @@ def malformed_frames(member: Member) -> None:
     print("a member closes a multiplexed connection with a malformed frame")
 
 
-def without_multiplexing(member: Member) -> None:
-    """Like nginx, this proxy drops `Upgrade`. A member of the last release ignores it."""
+def behind_proxy(member: Member, convert: Callable[[socket.socket, bytes], bytes]) -> Agent:
+    """`convert` gets the connection to the member, and the bytes of either direction."""
     class Handler(socketserver.BaseRequestHandler):
         def handle(self) -> None:
             with connect(member.port) as onward, contextlib.suppress(OSError):
                 while data := (source := select.select([self.request, onward], [], [])[0][0]).recv(1 << 16):
-                    (self.request if source is onward else onward).sendall(data.replace(b"Upgrade:", b"Dropped:"))
+                    (self.request if source is onward else onward).sendall(convert(onward, data))
 
     proxy = socketserver.ThreadingTCPServer((LOOPBACK, 0), Handler)
     proxy.daemon_threads = True
     proxy.socket.listen(100)
     threading.Thread(target=proxy.serve_forever, daemon=True).start()
-    agent = Agent(f"http://{LOOPBACK}:{proxy.server_address[1]}")
+    return Agent(f"http://{LOOPBACK}:{proxy.server_address[1]}")
+
+
+def silent_connection(member: Member) -> None:
+    upgraded: list[socket.socket] = []
+    lost: list[socket.socket] = []
+
+    def convert(onward: socket.socket, data: bytes) -> bytes:
+        if b"/v1/multiplex" in data:
+            upgraded.append(onward)
+        return b"" if onward in lost else data
+
+    agent = behind_proxy(member, convert)
+    agent.put("silent", "")
+    query = agent.send(agent.consul, f"/v1/kv/silent?index={agent.index('/v1/kv/silent')}")
+    time.sleep(7)
+    equal(len(upgraded), 1, "the upgrades while a quiet connection works")
+    lost.extend(upgraded)
+    agent.put("silent", "changed")
+    query.settimeout(15)
+    equal(value(query), "changed", "a wait whose connection has fallen silent")
+    print("an agent keeps a quiet shared connection, and replaces a silent one")
+
+
+def uploads(agent: Agent) -> None:
+    head = f"PUT /v1/kv/up HTTP/1.1\r\nHost: localhost\r\nContent-Length: {1 << 20}\r\n\r\n".encode()
+
+    def stall(connection: socket.socket) -> None:
+        with contextlib.suppress(OSError):
+            connection.sendall(head + bytes(1_000_000))
+
+    stalled = [connect(agent.native) for _ in range(100)]
+    with ThreadPoolExecutor(100) as pool:
+        pool.map(stall, stalled)
+        until(lambda: readable(stalled) > 0 or agent.process.memory() > MANIFEST_BYTES, "the end of a stalled upload")
+        agent.put("small", "passes")
+        agent.check_lean("100 stalled uploads")
+        for connection in stalled:
+            with contextlib.suppress(OSError):
+                connection.shutdown(socket.SHUT_RDWR)
+        list(pool.map(lambda number: agent.put(f"up/{number % 5}", "x" * 400_000), range(100)))
+    agent.check_lean("100 uploads at once")
+
+
+def without_multiplexing(member: Member) -> None:
+    """Like nginx, this proxy drops `Upgrade`. A member of the last release ignores it."""
+    agent = behind_proxy(member, lambda _, data: data.replace(b"Upgrade:", b"Dropped:"))
     agent.put("first", "")
     index = agent.index("/v1/kv/first")
     queries = [agent.send(agent.consul, f"/v1/kv/{number % 10}?index={index}") for number in range(100)]

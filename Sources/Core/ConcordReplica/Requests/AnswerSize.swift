@@ -45,7 +45,7 @@ extension QueryResult {
 
 extension Array {
     /// - Parameter bytes: returns the size of an item's key and value.
-    package func responseBytes(limit: Int, _ bytes: (Element) -> Int) -> Int {
+    @inlinable package func responseBytes(limit: Int, _ bytes: (Element) -> Int) -> Int {
         var total = 0
         for (position, item) in enumerated() {
             total += ReplicaLimits.itemBytes + bytes(item)

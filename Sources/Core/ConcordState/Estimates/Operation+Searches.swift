@@ -19,7 +19,9 @@ extension StateMachine {
                 pass(Tree.range(below: listing.key), keysMax: listing.limit)
             }
         case .consul(.transaction(let steps)):
-            for step in steps where step.verb == .getTree { pass(ConsulSubject.range(startingWith: step.key)) }
+            for step in steps where step.verb == .getTree {
+                pass(ConsulSubject.range(startingWith: ConsulSpace.key.stored(step.key)))
+            }
         case .etcd(.transaction(let transaction)):
             transaction.forEachComparison { if !$0.range.isSingle { pass(($0.range.lower, $0.range.upper)) } }
             transaction.forEachStep { step in

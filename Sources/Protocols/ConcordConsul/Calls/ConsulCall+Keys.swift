@@ -1,6 +1,7 @@
 import ConcordHTTP
 import ConcordAPI
 import ConcordBytes
+import ConcordGateway
 import ConcordModel
 import ConcordReplica
 import ConcordState
@@ -80,8 +81,17 @@ extension ConsulCall {
     func transact(_ transaction: TransactionBody) throws(ConsulReply) {
         guard transaction.needsLog else { return try answerReads(transaction) }
         apply(transaction.steps) { [self] result throws(ConsulReply) in
-            try compute(isLarge: result.bytes > settings.inlineBytes, { transaction.reply(result) }) { [self] in
-                respond($0)
+            let (bytes, channel) = (result.bytes, exchange.channel)
+            guard bytes > settings.inlineBytes else { return respond(transaction.reply(result)) }
+            // The write has happened, so its reads are refused only where a client would be disconnected.
+            let lacksMemory = gateway.isOutOfMemory && gateway.exceedsResponseBytes(for: channel)
+            guard !lacksMemory, !frontEnd.jobs.isFull(for: channel) else { throw transaction.lacksMemory }
+            guard bytes <= gateway.limits.builtBytesMax else { throw transaction.reply(.tooLarge) }
+            channel.held.responses = bytes
+            gateway.account(channel)
+            try compute(isLarge: true, { transaction.reply(result) }) { [self] reply in
+                channel.held.responses = 0
+                respond(reply)
             }
         }
     }

@@ -89,6 +89,10 @@ struct TransactionBody: Sendable {
         }
     }
 
+    var lacksMemory: ConsulReply {
+        ConsulReply(500, "the transaction has run, but the member has no memory for what its reads return")
+    }
+
     private var tooLarge: ConsulReply {
         hasWrites ? ConsulReply(500, "the transaction has run, but its reads return too much") : .replyTooLarge
     }

@@ -30,6 +30,14 @@ extension Gateway {
         return false
     }
 
+    /// What the channel's user holds of the memory for responses.
+    package func responseBytes(ofUserOn channel: Channel) -> Int {
+        if !chargesBuffers { beginChargingBuffers() }
+        return channel.share.user.map { pools.responses[$0.slot] } ?? 0
+    }
+
+    package func haveSameUser(_ first: Channel, _ second: Channel) -> Bool { first.share.user === second.share.user }
+
     private func beginChargingBuffers() {
         chargesBuffers = true
         for channel in channels.elements { charge(channel, from: BufferedBytes(), to: channel.accounted) }

@@ -19,6 +19,16 @@ final class CallerConnection {
     var onDrained: (() -> Void)?
     /// Runs once, at the end of the present request.
     var onRequestEnd: (() -> Void)?
+    /// Runs once, when the present request has ended or will never be complete.
+    var onUploadEnd: (() -> Void)?
+    /// The caller's input waits in the kernel, and its silence does not count.
+    var isReadPaused = false {
+        didSet {
+            guard isReadPaused != oldValue else { return }
+            activeAt = events.now
+            updateInterest()
+        }
+    }
     /// Runs once the socket is closed and the last request has ended.
     var onEnd: (() -> Void)?
     /// When the caller last sent or took something.
@@ -53,8 +63,11 @@ final class CallerConnection {
 
     /// When the connection ends unless the caller makes progress.
     var deadline: UInt64 {
-        hasOutput ? sendDeadline : isServing ? .max : activeAt + (session?.patienceMilliseconds ?? 0)
+        hasOutput ? sendDeadline : isServing || isReadPaused ? .max : activeAt + (session?.patienceMilliseconds ?? 0)
     }
+
+    /// Whether the caller has sent nothing for a while, although it could have.
+    func hasStalled(now: UInt64) -> Bool { !isReadPaused && activeAt + AgentLimits.stallMilliseconds <= now }
 
     func beginRequest() { isServing = true }
 
@@ -64,6 +77,7 @@ final class CallerConnection {
         isClosing = !keepAlive
         activeAt = events.now
         onRequestEnd.take()?()
+        onUploadEnd.take()?()
         advance()
     }
 
@@ -108,6 +122,7 @@ final class CallerConnection {
         if isIdle, isClosing || hasInputEnded { closeSocket() }
         guard !isOpen, !isServing else { return updateInterest() }
         session = nil
+        onUploadEnd.take()?()
         onEnd.take()?()
     }
 
@@ -131,7 +146,8 @@ final class CallerConnection {
     }
 
     private func updateInterest() {
-        let wanted = Interest(reads: !hasInputEnded && input.count < AgentLimits.inputBytesMax, writes: hasOutput)
+        let reads = !hasInputEnded && !isReadPaused && input.count < AgentLimits.inputBytesMax
+        let wanted = Interest(reads: reads, writes: hasOutput)
         guard wanted != interest, let number = socket?.number else { return }
         interest = wanted
         events.change(number, token: token, to: wanted)

@@ -9,6 +9,7 @@ internal import ConcordLinux
 final class CallerRequests {
     let agent: Agent
     let lookups: Lookups
+    let uploads: Uploads
     let events: AgentEvents
     private let link: ClusterLink
     private let sharedWaits: SharedWaits
@@ -22,6 +23,7 @@ final class CallerRequests {
         self.events = events
         lookups = Lookups(link, staleMilliseconds: agent.configuration.staleMilliseconds, events)
         sharedWaits = SharedWaits(events)
+        uploads = Uploads(events)
         waitsMax = AgentLimits.waitsMax(among: connectionsMax)
     }
 

@@ -23,7 +23,9 @@ final class HTTPCaller: CallerSession {
     func serveNext() -> Bool {
         var writer = ByteWriter()
         switch parser.parse(&connection.input) {
-        case .needMore: return false
+        case .needMore:
+            hold(parser.bufferedBytes, isComplete: false)
+            return false
         case .sendContinue:
             writer.writeContinueResponse()
             connection.send(writer.bytes)
@@ -34,6 +36,7 @@ final class HTTPCaller: CallerSession {
             connection.endRequest(keepAlive: false)
         case .request(let request):
             connection.beginRequest()
+            hold(request.body.count, isComplete: true)
             requests.serve(request, isConsul: isConsul, on: connection) { [self] answer in
                 switch answer {
                 case .whole(let response): respond(with: response, to: request)
@@ -42,6 +45,11 @@ final class HTTPCaller: CallerSession {
             }
         }
         return true
+    }
+
+    private func hold(_ bytes: Int, isComplete: Bool) {
+        guard bytes > AgentLimits.copiedBytesMax || connection.onUploadEnd != nil else { return }
+        requests.uploads.hold(bytes, isComplete: isComplete, on: connection)
     }
 
     private func respond(with response: ServiceResponse, to request: HTTPRequest) {

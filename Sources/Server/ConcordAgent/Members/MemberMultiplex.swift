@@ -17,6 +17,9 @@ final class MemberMultiplex {
     private var hasAsked = false
     private var isRetired = false
     private var willFlush = false
+    /// Counted and not timed, so that a pause of the agent itself is no silence of the member.
+    private var silentSweeps = 0
+    private var isListening = false
 
     init(on socket: MemberSocket, _ events: AgentEvents) {
         self.socket = socket
@@ -39,7 +42,20 @@ final class MemberMultiplex {
         repeat { lastNumber &+= 1 } while streams[lastNumber] != nil
         let stream = MemberStream(lastNumber, of: self)
         streams[lastNumber] = stream
+        if !exchange(&isListening, with: true) { listenLater() }
         return stream
+    }
+
+    private func listenLater() { events.after(AgentLimits.sweepMilliseconds) { [self] in listen() } }
+
+    /// A proxy or a firewall may lose this one connection without a word, while the member answers on all others.
+    private func listen() {
+        isListening = !streams.isEmpty && (state == .open || state == .connecting)
+        guard isListening else { return silentSweeps = 0 }
+        if state == .open { silentSweeps += 1 }
+        if silentSweeps == AgentLimits.sweepsBeforePing { send(MultiplexFrame(.ping, of: 0)) }
+        guard silentSweeps >= AgentLimits.silentSweepsMax else { return listenLater() }
+        change(to: .failed("the connection to \(socket.member) has fallen silent"))
     }
 
     /// Closes the connection as soon as it has no streams.
@@ -107,6 +123,7 @@ final class MemberMultiplex {
 
     private func receiveFrames() throws(MultiplexFrame.Malformed) {
         while let frame = try MultiplexFrame.take(from: &socket.input) {
+            silentSweeps = 0
             let stream = streams[frame.stream]
             switch frame.kind {
             case .response:
@@ -114,6 +131,7 @@ final class MemberMultiplex {
                 stream?.receive(bytes)
             case .end: stream?.change(to: .ended)
             case .refusal: stream?.change(to: .refused)
+            case .ping: break
             case .request, .credit: throw MultiplexFrame.Malformed()
             }
         }

@@ -17,6 +17,8 @@ package struct MultiplexFrame: Sendable {
         case end
         /// From the member: it has not looked at the request, which needs a connection of its own.
         case refusal
+        /// From the agent, and back from the member: shows that the connection still carries bytes. It has no stream.
+        case ping
 
         fileprivate var hasBytes: Bool { self == .request || self == .response }
     }

@@ -84,6 +84,9 @@ package final class MultiplexPort {
         case (.end, let stream?): gateway.close(stream.channel)
         // The member's own end of the stream was on its way.
         case (.credit, nil), (.end, nil): break
+        case (.ping, _):
+            frame.write(to: &connection.channel.output)
+            gateway.markDirty(connection.channel)
         case (.request, _?), (.response, _), (.refusal, _): gateway.close(connection.channel)
         }
     }

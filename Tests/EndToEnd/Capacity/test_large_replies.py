@@ -1,0 +1,94 @@
+"""A token that asks for many large replies at once neither exhausts a member nor keeps another token from its own."""
+import base64
+import contextlib
+import socket
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import protocols
+from launcher import Member, check, form_secure, free_port, leader
+from protocols import Connection, Request
+
+LIMIT_MIB = 256
+
+
+def encoded(text: str) -> str:
+    return base64.b64encode(text.encode()).decode()
+
+
+class Site:
+    def __init__(self) -> None:
+        members = [Member(name, flags=["--memory", f"{LIMIT_MIB}MiB"]) for name in "abc"]
+        for member in members:
+            member.flags += protocols.port_flags(member, free_port())
+        form_secure(members)
+        members[0].at_highest_level()
+        for name in "greedy", "honest":
+            members[0].concord("token", "create", name, "--role", "admin", "--out", f"{name}.token")
+        # Only the member that answers a transaction lists its keys, so the leader cannot measure them.
+        first = leader(members)
+        self.member = next(member for member in members if member is not first)
+
+    def connect(self, caller: str, request: Request, seconds: float = 60) -> Connection:
+        return protocols.connect(request.protocol, self.member, 0, Path(f"{caller}.token").read_text().strip(), seconds)
+
+    def ask(self, request: Request, seconds: float = 60) -> None:
+        link = self.connect("honest", request, seconds)
+        link.send(request)
+        answer = link.receive()
+        link.close()
+        check(answer.is_success, f"the honest token gets {answer.start!r}")
+
+
+def main() -> None:
+    site = Site()
+    slow_readers(site)
+    listing_transactions(site)
+
+
+def slow_readers(site: Site) -> None:
+    for number in range(100):
+        site.ask(protocols.http("POST /v3/kv/put", {"key": encoded(f"e/{number}"), "value": encoded("x" * 100_000)}))
+    listing = protocols.http("POST /v3/kv/range", {"key": encoded("e/"), "range_end": encoded("e0")})
+    links = [site.connect("greedy", listing) for _ in range(60)]
+    for link in links:
+        link.send(listing)
+        time.sleep(0.03)
+    site.ask(listing, seconds=10)
+    for link in links:
+        link.close()
+    print("a large range of etcd passes those of a token that does not read")
+
+
+def listing_transactions(site: Site) -> None:
+    def step(verb: str, key: str) -> dict[str, dict[str, str]]:
+        return {"KV": {"Verb": verb, "Key": key}}
+
+    for first in range(0, 60_000, 120):
+        site.ask(protocols.consul("PUT /v1/txn", [step("set", f"c/{key}") for key in range(first, first + 120)]))
+    costly = protocols.consul("PUT /v1/txn", [step("set", "z"), step("get-tree", "c/")])
+    links = [site.connect("greedy", costly) for _ in range(150)]
+    is_over = threading.Event()
+
+    def flood(link: Connection) -> None:
+        with contextlib.suppress(OSError, EOFError):
+            while not is_over.is_set():
+                link.send(costly)
+                link.receive()
+
+    with ThreadPoolExecutor(len(links)) as pool:
+        pool.map(flood, links)
+        try:
+            for _ in range(40):
+                site.ask(protocols.consul("PUT /v1/kv/beside"))
+                time.sleep(0.1)
+        finally:
+            is_over.set()
+            for link in links:
+                with contextlib.suppress(OSError):
+                    socket.socket.shutdown(link.socket, socket.SHUT_RDWR)
+    peak = site.member.process.memory() >> 20
+    print(f"with 150 transactions at a time that each list 60,000 keys, the member has taken {peak} MiB")
+    check(peak < LIMIT_MIB, "that is beyond its limit")

@@ -65,6 +65,8 @@ package enum StateLimits {
     static let eventsWorthARange = 256
     /// The cost of visiting one of etcd's keys, which is not copied, and the keys that one step counts.
     package static let stepsPerEtcdKey = 3
+    /// A scan that gets this far counts the rest of its range. Shorter ones would not gain by that.
+    static let keysBeforeCount = 256
     /// The bytes that one step compares or copies, looks at one by one, and parses as JSON with many short strings.
     package static let comparedBytesPerStep = 256
     package static let scannedBytesPerStep = 8

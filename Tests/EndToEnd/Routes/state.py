@@ -62,7 +62,7 @@ def put_keys(keys: list[str], value: str) -> list[Request]:
 
 def register_in_catalog(node: str, service: str, port: int = 80, status: str = "passing") -> Request:
     return consul("PUT /v1/catalog/register", {
-        "Node": node, "Address": "192.0.2.1",
+        "Node": node, "Address": "192.0.2.1", "NodeMeta": {"port": str(port)},
         "Service": {"ID": service, "Service": service, "Port": port, "Tags": ["v1"]},
         "Check": {"CheckID": service, "Name": "check", "ServiceID": service, "Status": status, "Output": str(port)}})
 

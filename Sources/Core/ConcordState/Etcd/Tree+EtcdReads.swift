@@ -15,7 +15,7 @@ extension Tree {
             found = try last(read.limit, in: read.range, &budget)
         } else if !read.isCountOnly || read.range.isSingle {
             var comparedBytes = 0
-            isCounted = try forEach(in: read.range, at: past, &budget) { entry in
+            isCounted = try forEach(in: read.range, at: past, endsEarly: read.stopsAtLimit, &budget) { entry in
                 count += 1
                 comparedBytes += min(entry.keyRange.count, read.range.end.count)
                 if !read.isCountOnly, read.admits(entry) { found.append(entry) }
@@ -52,9 +52,10 @@ extension Tree {
 
     /// Visits keys in order until `visit` returns false, and returns whether it never did.
     /// - Parameter valueBytes: how much of each value `visit` compares.
+    /// - Parameter endsEarly: false lets a scan give up its turn as soon as it is clear that the range is too long for it.
     private func forEach(
-        in range: EtcdRange, at past: UInt64?, comparing valueBytes: Int = 0, _ budget: inout StepBudget,
-        _ visit: (EtcdKeyValue) -> Bool
+        in range: EtcdRange, at past: UInt64?, comparing valueBytes: Int = 0, endsEarly: Bool = false,
+        _ budget: inout StepBudget, _ visit: (EtcdKeyValue) -> Bool
     ) throws(StepBudgetExceeded) -> Bool {
         let lower = range.lower
         if range.isSingle {
@@ -67,9 +68,14 @@ extension Tree {
         let upper = range.upper
         var living = RangeScan(nodes, from: lower, before: upper)
         var dead = past == nil ? nil : RangeScan(tombstones, from: lower, before: upper)
+        var visitedCount = 0
         while true {
             try budget.spend(StateLimits.stepsPerEtcdKey)
             let node = living.current
+            visitedCount += 1
+            if visitedCount == StateLimits.keysBeforeCount, !endsEarly, let node {
+                try foresee(from: node.body.key.bytes, before: upper, &budget)
+            }
             let entry: EtcdKeyValue?
             if let past, let gone = dead?.current, node.map({ gone.body.sharedKey < $0.body.sharedKey }) ?? true {
                 dead?.advance()
@@ -83,6 +89,16 @@ extension Tree {
             try budget.spendFromTurn(bytes: keyBytes + min(valueBytes, entry?.valueRange.count ?? 0))
             if let entry, !visit(entry) { return false }
         }
+    }
+
+    /// Ends the turn if it has no room for the keys that are left, so that a job does not repeat a whole turn's work.
+    private func foresee(from lower: [UInt8], before upper: [UInt8], _ budget: inout StepBudget)
+        throws(StepBudgetExceeded)
+    {
+        guard budget.turnStepsLeft < StepBudget.unlimited / 2 else { return }
+        let tooMany = UInt64(budget.turnStepsLeft / StateLimits.stepsPerEtcdKey + 2)
+        guard nodes.count(from: lower, before: upper, limit: tooMany) >= tooMany else { return }
+        try budget.spendFromTurn(budget.turnStepsLeft + 1)
     }
 
     /// Returns the last keys of a range in order, and one more if there is one.

@@ -137,16 +137,23 @@ extension Gateway {
         !channel.isDownloading && (channel.unreadSince ?? now) + OverloadLimits.slowReaderMilliseconds <= now
     }
 
+    private func hasStopped(_ channel: Channel) -> Bool {
+        channel.lastSent + OverloadLimits.slowReaderMilliseconds <= now
+    }
+
     package func dropSlowReader(_ channel: Channel) {
         metrics.slowReadersDropped += 1
         close(channel, because: "the buffers of all connections are full, and this client reads or sends too slowly")
     }
 
-    /// Closes the channels of heavy users that have been behind the longest, until the rest fit.
+    /// Closes the channels of heavy users that have been behind the longest, until the rest fit. One that still
+    /// reads is closed only if its user is the heaviest.
     /// Call this before refusing a response, or readers that stay just below the limit could keep all others out.
     package func dropSlowReaders() {
         guard exceedsResponseBytes else { return }
-        dropSlowReaders(where: exceedsResponseBytes(for:))
+        dropSlowReaders { slow in
+            exceedsResponseBytes(for: slow) && (hasStopped(slow) || holdsMostResponses(slow))
+        }
     }
 
     /// A very large response needs more than the margin. So it also displaces the slow readers of a heavier user who
@@ -156,6 +163,7 @@ extension Gateway {
         guard !admitsResponse(of: bytes, on: channel) else { return }
         dropSlowReaders { slow in
             responseBytes(ofUserOn: slow) > max(responseBytes(ofUserOn: channel), limits.responseBytesMax / 2)
+                && (hasStopped(slow) || (slow.unreadSince ?? now) + OverloadLimits.displacedMilliseconds <= now)
                 && !admitsResponse(of: bytes, on: channel)
         }
     }

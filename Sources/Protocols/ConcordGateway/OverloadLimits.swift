@@ -93,6 +93,8 @@ package struct OverloadLimits: Sendable {
     static let inputNanoseconds: UInt64 = 10_000_000
     /// How long a response may stay unread once `responseBytesMax` is exceeded.
     package static let slowReaderMilliseconds: UInt64 = 1000
+    /// How long a client that still reads may stay behind while another user's response waits for its memory.
+    static let displacedMilliseconds: UInt64 = 5000
     /// The interval between scans for overdue requests and slow readers.
     static let scanMilliseconds: UInt64 = 50
     /// The interval between two looks at the copies of the state and at the resident memory.

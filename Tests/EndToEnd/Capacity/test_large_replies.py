@@ -41,11 +41,20 @@ class Site:
         link.close()
         check(answer.is_success, f"the honest token gets {answer.start!r}")
 
+    def read_slowly(self, request: Request) -> None:
+        """Takes 10 MB at about 4 MB a second."""
+        link = self.connect("honest", request)
+        link.send(request)
+        for _ in range(100):
+            link.take(100_000)
+            time.sleep(0.025)
+        link.take(3_000_000)
+        link.close()
+
 
 def main() -> None:
-    site = Site()
-    slow_readers(site)
-    listing_transactions(site)
+    slow_readers(Site())
+    listing_transactions(Site())
 
 
 def slow_readers(site: Site) -> None:
@@ -57,6 +66,7 @@ def slow_readers(site: Site) -> None:
         link.send(listing)
         time.sleep(0.03)
     site.ask(listing, seconds=10)
+    site.read_slowly(listing)
     for link in links:
         link.close()
     print("a large range of etcd passes those of a token that does not read")
@@ -68,7 +78,14 @@ def listing_transactions(site: Site) -> None:
 
     for first in range(0, 60_000, 120):
         site.ask(protocols.consul("PUT /v1/txn", [step("set", f"c/{key}") for key in range(first, first + 120)]))
-    costly = protocols.consul("PUT /v1/txn", [step("set", "z"), step("get-tree", "c/")])
+        puts = [{"request_put": {"key": encoded(f"c/{key}")}} for key in range(first, first + 120)]
+        site.ask(protocols.http("POST /v3/kv/txn", {"success": puts}))
+    burst(site, protocols.consul("PUT /v1/txn", [step("set", "z"), step("get-tree", "c/")]))
+    listing = {"request_range": {"key": encoded("c/"), "range_end": encoded("c0")}}
+    burst(site, protocols.http("POST /v3/kv/txn", {"success": [{"request_put": {"key": encoded("z")}}, listing]}))
+
+
+def burst(site: Site, costly: Request) -> None:
     links = [site.connect("greedy", costly) for _ in range(150)]
     is_over = threading.Event()
 
@@ -90,5 +107,5 @@ def listing_transactions(site: Site) -> None:
                 with contextlib.suppress(OSError):
                     socket.socket.shutdown(link.socket, socket.SHUT_RDWR)
     peak = site.member.process.memory() >> 20
-    print(f"with 150 transactions at a time that each list 60,000 keys, the member has taken {peak} MiB")
+    print(f"with 150 times {costly.head} at once, each listing 60,000 keys, the member has taken {peak} MiB")
     check(peak < LIMIT_MIB, "that is beyond its limit")

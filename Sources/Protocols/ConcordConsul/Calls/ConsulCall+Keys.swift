@@ -83,9 +83,9 @@ extension ConsulCall {
         apply(transaction.steps) { [self] result throws(ConsulReply) in
             let (bytes, channel) = (result.bytes, exchange.channel)
             guard bytes > settings.inlineBytes else { return respond(transaction.reply(result)) }
-            // The write has happened, so its reads are refused only where a client would be disconnected.
-            let lacksMemory = gateway.isOutOfMemory && gateway.exceedsResponseBytes(for: channel)
-            guard !lacksMemory, !frontEnd.jobs.isFull(for: channel) else { throw transaction.lacksMemory }
+            guard gateway.admitsResponse(of: bytes, on: channel), !frontEnd.jobs.isFull(for: channel) else {
+                throw transaction.lacksMemory
+            }
             guard bytes <= gateway.limits.builtBytesMax else { throw transaction.reply(.tooLarge) }
             channel.held.responses = bytes
             gateway.account(channel)

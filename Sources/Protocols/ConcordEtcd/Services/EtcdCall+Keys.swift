@@ -119,6 +119,16 @@ extension EtcdCall {
     private func answerWrite(_ result: EtcdResponse, at revision: UInt64) {
         let (header, shown) = (frontEnd.header(at: revision), method == .txn ? result : result.steps[0])
         guard shown.entriesCount > CallLimits.inlineItemsMax else { return reply(Response(shown, header: header)) }
+        // A write cannot run again in its turn, as a read does. So its results are charged while they wait, or refused.
+        let bytes = shown.entriesCount * CallLimits.waitingEntryBytes
+        guard isOpen, let ledger = connection?.ledger, gateway.admitsResponse(of: bytes, on: channel) else {
+            gateway.discard(shown)
+            return end(.noMemoryForResults)
+        }
+        ledger.responseBytes += bytes
+        channel.held.responses += bytes
+        gateway.account(channel)
+        onEnd = { _ in ledger.responseBytes -= bytes }
         frontEnd.reads.append(self, { _ in { Response(shown, header: header) } }) { [self] in reply($0) }
     }
 

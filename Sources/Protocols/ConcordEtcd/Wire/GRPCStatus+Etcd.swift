@@ -36,6 +36,8 @@ extension GRPCStatus {
     static let responseTooLarge = GRPCStatus(.resourceExhausted, "concord: the response is too large; set a limit")
     static let resultsTooLarge = GRPCStatus(
         .resourceExhausted, "concord: the transaction has run, but its reads are too large")
+    static let noMemoryForResults = GRPCStatus(
+        .resourceExhausted, "concord: the transaction has run, but the member has no memory for what it returns")
     static let deadlineExceeded = GRPCStatus(.deadlineExceeded, "context deadline exceeded")
     static let lacksFirstToken = GRPCStatus(
         .unavailable, "concord: the cluster has no token yet; run 'concord token init' on a member's machine")

@@ -36,6 +36,10 @@ extension Gateway {
         return channel.share.user.map { pools.responses[$0.slot] } ?? 0
     }
 
+    func holdsMostResponses(_ channel: Channel) -> Bool {
+        responseBytes(ofUserOn: channel) >= pools.responses[pools.responses.heaviestSlot]
+    }
+
     package func haveSameUser(_ first: Channel, _ second: Channel) -> Bool { first.share.user === second.share.user }
 
     private func beginChargingBuffers() {

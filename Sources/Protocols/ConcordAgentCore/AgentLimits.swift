@@ -32,7 +32,7 @@ package enum AgentLimits {
     /// What the bodies of large requests may hold together before they take turns.
     package static let uploadBytesMax = 4 << 20
     /// An upload that sends nothing for this long is closed if others wait for it.
-    package static let stallMilliseconds: UInt64 = 1000
+    package static let stallMilliseconds: UInt64 = 3000
     /// Callers of one wait share an answer up to this size, which holds the largest of Consul's values.
     package static let sharedBytesMax: UInt64 = 1 << 20
     /// Consul's default and longest `wait`. No longer wait is shared.

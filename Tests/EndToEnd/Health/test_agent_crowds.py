@@ -289,7 +289,7 @@ def uploads(agent: Agent) -> None:
     with ThreadPoolExecutor(100) as pool:
         pool.map(stall, stalled)
         until(lambda: readable(stalled) > 0 or agent.process.memory() > MANIFEST_BYTES, "the end of a stalled upload")
-        agent.put("small", "passes")
+        agent.put("up/beside", "x" * 400_000)
         agent.check_lean("100 stalled uploads")
         for connection in stalled:
             with contextlib.suppress(OSError):

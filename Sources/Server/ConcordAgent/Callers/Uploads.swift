@@ -13,6 +13,9 @@ final class Uploads {
     private let events: AgentEvents
     /// In the order in which they began.
     private var uploads: [Upload] = []
+    /// The one that goes on while the others wait.
+    private var chosen: CallerConnection?
+    private var choosesNewest = false
     private var isTending = false
 
     init(_ events: AgentEvents) { self.events = events }
@@ -35,9 +38,16 @@ final class Uploads {
 
     private func pace() {
         let total = uploads.reduce(0) { $0 + $1.bytes }
-        var mayFinishOne = uploads.reduce(0) { $1.isComplete ? $0 + $1.bytes : $0 } <= AgentLimits.uploadBytesMax
+        let unfinished = uploads.filter { !$0.isComplete }.map(\.connection)
+        if !unfinished.contains(where: { $0 === chosen }) { chosen = nil }
+        let completeBytes = uploads.reduce(0) { $1.isComplete ? $0 + $1.bytes : $0 }
+        if chosen == nil, completeBytes <= AgentLimits.uploadBytesMax {
+            // The oldest alone would keep a newcomer waiting behind all that have stalled, and the newest alone starve others.
+            choosesNewest.toggle()
+            chosen = choosesNewest ? unfinished.last : unfinished.first
+        }
         for upload in uploads {
-            let goesOn = upload.isComplete || exchange(&mayFinishOne, with: false)
+            let goesOn = upload.isComplete || upload.connection === chosen
             upload.connection.isReadPaused = total > AgentLimits.uploadBytesMax && !goesOn
         }
     }

@@ -53,7 +53,9 @@ class Site:
 
 
 def main() -> None:
-    slow_readers(Site())
+    site = Site()
+    slow_readers(site)
+    prompt_readers(site)
     listing_transactions(Site())
 
 
@@ -70,6 +72,18 @@ def slow_readers(site: Site) -> None:
     for link in links:
         link.close()
     print("a large range of etcd passes those of a token that does not read")
+
+
+def prompt_readers(site: Site) -> None:
+    listing = {"request_range": {"key": encoded("e/"), "range_end": encoded("e0")}}
+    request = protocols.http("POST /v3/kv/txn", {"success": [{"request_put": {"key": encoded("z")}}, listing]})
+    links = [site.connect("honest", request) for _ in range(6)]
+    for link in links:
+        link.send(request)
+    with ThreadPoolExecutor(len(links)) as pool:
+        for answer in pool.map(lambda link: link.receive(), links):
+            check(answer.is_success or b"the transaction has run" in answer.start, f"it answers {answer.start!r}")
+    print("a write with a large result gets all of it, or learns that it has run")
 
 
 def listing_transactions(site: Site) -> None:

@@ -118,18 +118,29 @@ extension EtcdCall {
 
     private func answerWrite(_ result: EtcdResponse, at revision: UInt64) {
         let (header, shown) = (frontEnd.header(at: revision), method == .txn ? result : result.steps[0])
-        guard shown.entriesCount > CallLimits.inlineItemsMax else { return reply(Response(shown, header: header)) }
-        // A write cannot run again in its turn, as a read does. So its results are charged while they wait, or refused.
-        let bytes = shown.entriesCount * CallLimits.waitingEntryBytes
+        guard shown.entriesCount > CallLimits.inlineItemsMax else {
+            let response = Response(shown, header: header)
+            guard response.size > max(OverloadLimits.outputBytesMax, gateway.limits.responseBytesMax / 8),
+                response.size <= connection?.responseBytesMax ?? 0
+            else { return reply(response) }
+            if reserve(connection?.peakBytes(of: response) ?? 0) { reply(response) }
+            return
+        }
+        guard reserve(shown.entriesCount * CallLimits.waitingEntryBytes) else { return gateway.discard(shown) }
+        frontEnd.reads.append(self, { _ in { Response(shown, header: header) } }) { [self] in reply($0) }
+    }
+
+    /// A write cannot run again in its turn, as a read does. So its large result is charged at once, or the call ends.
+    private func reserve(_ bytes: Int) -> Bool {
         guard isOpen, let ledger = connection?.ledger, gateway.admitsResponse(of: bytes, on: channel) else {
-            gateway.discard(shown)
-            return end(.noMemoryForResults)
+            end(.noMemoryForResults)
+            return false
         }
         ledger.responseBytes += bytes
         channel.held.responses += bytes
         gateway.account(channel)
         onEnd = { _ in ledger.responseBytes -= bytes }
-        frontEnd.reads.append(self, { _ in { Response(shown, header: header) } }) { [self] in reply($0) }
+        return true
     }
 
     /// Carries out an operation whose response has only a header.

@@ -31,7 +31,7 @@ import Testing
             .consul(.transaction([ConsulStep(.getTree, [1])])),
             .etcd(.transaction(EtcdTransaction(then: [.read(EtcdRead(range))]))),
         ]
-        func guesses() -> [Int] { searches.map { machine.guessedSteps(of: $0, limit: 1 << 20) } }
+        func guesses() -> [Int] { searches.map { machine.guessedSteps(of: $0, limit: 1_000_000) } }
         for key: [UInt8] in (0..<50).map({ [1, $0] }) + [[0], [2]] {
             _ = machine.apply(Command(operation: .consul(.transaction([ConsulStep(.set, key)]))))
             _ = machine.apply(Command(operation: .etcd(.transaction(EtcdTransaction(then: [.put(EtcdPut(key, []))])))))

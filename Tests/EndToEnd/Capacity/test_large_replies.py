@@ -56,7 +56,7 @@ def main() -> None:
     site = Site()
     slow_readers(site)
     prompt_readers(site)
-    listing_transactions(Site())
+    listing_transactions(site)
 
 
 def slow_readers(site: Site) -> None:

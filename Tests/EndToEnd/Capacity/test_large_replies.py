@@ -1,6 +1,7 @@
 """A token that asks for many large replies at once neither exhausts a member nor keeps another token from its own."""
 import base64
 import contextlib
+import json
 import socket
 import threading
 import time
@@ -12,6 +13,8 @@ from launcher import Member, check, form_secure, free_port, leader
 from protocols import Connection, Request
 
 LIMIT_MIB = 256
+# Clients repeat a call that ends with gRPC's code for a lack of resources, but not with this one.
+INTERNAL = 13
 
 
 def encoded(text: str) -> str:
@@ -82,7 +85,8 @@ def prompt_readers(site: Site) -> None:
         link.send(request)
     with ThreadPoolExecutor(len(links)) as pool:
         for answer in pool.map(lambda link: link.receive(), links):
-            check(answer.is_success or b"the transaction has run" in answer.start, f"it answers {answer.start!r}")
+            has_run = b"the transaction has run" in answer.start and json.loads(answer.start)["code"] == INTERNAL
+            check(answer.is_success or has_run, f"it answers {answer.start!r}")
     print("a write with a large result gets all of it, or learns that it has run")
 
 

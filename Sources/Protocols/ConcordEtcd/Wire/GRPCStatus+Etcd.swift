@@ -34,10 +34,11 @@ extension GRPCStatus {
 
     static let malformed = GRPCStatus(.internal, "grpc: error unmarshalling request: the message is malformed")
     static let responseTooLarge = GRPCStatus(.resourceExhausted, "concord: the response is too large; set a limit")
+    // These two are not `resourceExhausted`, since clients take that, and the gateway's 429, for a call without effect.
     static let resultsTooLarge = GRPCStatus(
-        .resourceExhausted, "concord: the transaction has run, but its reads are too large")
+        .internal, "concord: the transaction has run, but its reads are too large")
     static let noMemoryForResults = GRPCStatus(
-        .resourceExhausted, "concord: the transaction has run, but the member has no memory for what it returns")
+        .internal, "concord: the transaction has run, but the member has no memory for what it returns")
     static let deadlineExceeded = GRPCStatus(.deadlineExceeded, "context deadline exceeded")
     static let lacksFirstToken = GRPCStatus(
         .unavailable, "concord: the cluster has no token yet; run 'concord token init' on a member's machine")

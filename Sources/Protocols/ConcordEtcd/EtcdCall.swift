@@ -269,7 +269,7 @@ final class EtcdCall {
         guard gateway.now < deadline else { return end(.deadlineExceeded) }
         frontEnd.sweep(by: deadline)
         if case .queued(let since, _, _) = responseWait, gateway.now >= since + CallLimits.unreadMilliseconds {
-            return end(.tooManyRequests)
+            return end(mayHaveWritten ? .noMemoryForResults : .tooManyRequests)
         }
         guard method.isLasting else { return }
         if frontEnd.isStopping { return end(.stopped) }

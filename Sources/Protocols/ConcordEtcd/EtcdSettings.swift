@@ -74,8 +74,6 @@ enum CallLimits {
     /// The messages of a stream that share a read barrier or a keep-alive. One turn may have to answer all streams.
     static func messagesPerBatchMax(callsCount: Int) -> Int { min(1000, max(20, 10_000 / max(callsCount, 1))) }
     static let inlineItemsMax = 5000
-    /// What an entry of a write's result takes, together with the parts of the response that are made from it.
-    static let waitingEntryBytes = 256
     /// Events for several watches are encoded at once up to this size, and otherwise as each client reads them.
     static let sharedEventBytesMax = 512 << 10
     /// The leases, or the short keys of one, that are listed within a turn.

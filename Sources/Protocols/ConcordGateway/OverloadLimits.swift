@@ -54,6 +54,8 @@ package struct OverloadLimits: Sendable {
     package static let inlineBytesMax = 512 << 10
     /// A response that waits for the worker counts with one part in this many of its size.
     package static let waitingResponseShare = 2
+    /// What the result of a write is charged until it is encoded. Most of its values are shared with the state or the history.
+    package static func waitingBytes(items: Int, size: Int) -> Int { items * 256 + size / 8 }
     /// What a node, an event or an instance counts towards that, besides its key and value.
     package static let itemBytes = ReplicaLimits.itemBytes
     /// The timeout of a shared read barrier, after which it must be requested again.

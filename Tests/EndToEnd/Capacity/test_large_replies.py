@@ -85,9 +85,18 @@ def prompt_readers(site: Site) -> None:
         link.send(request)
     with ThreadPoolExecutor(len(links)) as pool:
         for answer in pool.map(lambda link: link.receive(), links):
-            has_run = b"the transaction has run" in answer.start and json.loads(answer.start)["code"] == INTERNAL
-            check(answer.is_success or has_run, f"it answers {answer.start!r}")
-    print("a write with a large result gets all of it, or learns that it has run")
+            check(answer.is_success, f"it answers {answer.start!r}")
+    print("writes with large results wait for memory, and get all of them")
+    links = [site.connect("greedy", request) for _ in range(40)]
+    for link in links:
+        link.send(request)
+    site.ask(request)
+    refusals = []
+    for link in links:
+        with contextlib.closing(link), contextlib.suppress(OSError):
+            if not (answer := link.receive()).is_success:
+                refusals.append(json.loads(answer.start))
+    check(any("the transaction has run" in one["message"] and one["code"] == INTERNAL for one in refusals), refusals)
 
 
 def listing_transactions(site: Site) -> None:

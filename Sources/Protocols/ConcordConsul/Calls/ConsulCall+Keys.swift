@@ -83,11 +83,12 @@ extension ConsulCall {
         apply(transaction.steps) { [self] result throws(ConsulReply) in
             let (bytes, channel) = (result.bytes, exchange.channel)
             guard bytes > settings.inlineBytes else { return respond(transaction.reply(result)) }
-            guard gateway.admitsResponse(of: bytes, on: channel), !frontEnd.jobs.isFull(for: channel) else {
+            let heldBytes = min(bytes, OverloadLimits.waitingBytes(items: result.entriesCount, size: bytes))
+            guard gateway.admitsResponse(of: heldBytes, on: channel), !frontEnd.jobs.isFull(for: channel) else {
                 throw transaction.lacksMemory
             }
             guard bytes <= gateway.limits.builtBytesMax else { throw transaction.reply(.tooLarge) }
-            channel.held.responses = bytes
+            channel.held.responses = heldBytes
             gateway.account(channel)
             try compute(isLarge: true, { transaction.reply(result) }) { [self] reply in
                 channel.held.responses = 0

@@ -109,6 +109,8 @@ struct TransactionBody: Sendable {
 }
 
 extension ConsulResult {
+    var entriesCount: Int { if case .entries(let entries) = self { entries.count } else { 0 } }
+
     /// About the size of the reply.
     var bytes: Int {
         guard case .entries(let entries) = self else { return 0 }

@@ -119,28 +119,28 @@ extension EtcdCall {
     private func answerWrite(_ result: EtcdResponse, at revision: UInt64) {
         let (header, shown) = (frontEnd.header(at: revision), method == .txn ? result : result.steps[0])
         guard shown.entriesCount > CallLimits.inlineItemsMax else {
-            let response = Response(shown, header: header)
-            guard response.size > max(OverloadLimits.outputBytesMax, gateway.limits.responseBytesMax / 8),
-                response.size <= connection?.responseBytesMax ?? 0
-            else { return reply(response) }
-            if reserve(connection?.peakBytes(of: response) ?? 0) { reply(response) }
-            return
+            return replyInTurn(Response(shown, header: header))
         }
-        guard reserve(shown.entriesCount * CallLimits.waitingEntryBytes) else { return gateway.discard(shown) }
-        frontEnd.reads.append(self, { _ in { Response(shown, header: header) } }) { [self] in reply($0) }
-    }
-
-    /// A write cannot run again in its turn, as a read does. So its large result is charged at once, or the call ends.
-    private func reserve(_ bytes: Int) -> Bool {
+        // So many entries take much memory themselves, and so cannot wait for it.
+        let bytes = OverloadLimits.waitingBytes(items: shown.entriesCount, size: 0)
         guard isOpen, let ledger = connection?.ledger, gateway.admitsResponse(of: bytes, on: channel) else {
-            end(.noMemoryForResults)
-            return false
+            gateway.discard(shown)
+            return end(.noMemoryForResults)
         }
         ledger.responseBytes += bytes
         channel.held.responses += bytes
         gateway.account(channel)
         onEnd = { _ in ledger.responseBytes -= bytes }
-        return true
+        frontEnd.reads.append(self, { _ in { Response(shown, header: header) } }) { [self] in reply($0) }
+    }
+
+    /// A write cannot run again as a read does, so its large response waits as it is, and counts as a request meanwhile.
+    private func replyInTurn(_ response: Response) {
+        guard response.size > OverloadLimits.outputBytesMax,
+            !frontEnd.responses.admits(response, of: self, else: { [self] _ in replyInTurn(response) })
+        else { return reply(response) }
+        let bytes = OverloadLimits.waitingBytes(items: response.itemsCount, size: response.size)
+        if hold(requestBytes: bytes) != nil { end(.noMemoryForResults) }
     }
 
     /// Carries out an operation whose response has only a header.

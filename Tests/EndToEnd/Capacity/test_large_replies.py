@@ -59,6 +59,7 @@ def main() -> None:
     site = Site()
     slow_readers(site)
     prompt_readers(site)
+    large_deletion(site)
     listing_transactions(site)
 
 
@@ -97,6 +98,14 @@ def prompt_readers(site: Site) -> None:
             if not (answer := link.receive()).is_success:
                 refusals.append(json.loads(answer.start))
     check(any("the transaction has run" in one["message"] and one["code"] == INTERNAL for one in refusals), refusals)
+
+
+def large_deletion(site: Site) -> None:
+    for number in range(100, 240):
+        site.ask(protocols.http("POST /v3/kv/put", {"key": encoded(f"e/{number}"), "value": encoded("x" * 100_000)}))
+    everything = {"key": encoded("e/"), "range_end": encoded("e0"), "prev_kv": True}
+    site.ask(protocols.http("POST /v3/kv/deleterange", everything))
+    print("a deletion returns more than a read may")
 
 
 def listing_transactions(site: Site) -> None:

@@ -84,9 +84,10 @@ extension ConsulCall {
             let (bytes, channel) = (result.bytes, exchange.channel)
             guard bytes > settings.inlineBytes else { return respond(transaction.reply(result)) }
             let heldBytes = min(bytes, OverloadLimits.waitingBytes(items: result.entriesCount, size: bytes))
-            guard gateway.admitsResponse(of: heldBytes, on: channel), !frontEnd.jobs.isFull(for: channel) else {
-                throw transaction.lacksMemory
-            }
+            let hasRoom =
+                heldBytes <= OverloadLimits.outputBytesMax && !gateway.isOutOfMemory
+                || gateway.admitsResponse(of: heldBytes, on: channel)
+            guard hasRoom, !frontEnd.jobs.isFull(for: channel) else { throw transaction.lacksMemory }
             guard bytes <= gateway.limits.builtBytesMax else { throw transaction.reply(.tooLarge) }
             channel.held.responses = heldBytes
             gateway.account(channel)

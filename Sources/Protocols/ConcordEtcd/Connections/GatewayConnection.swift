@@ -39,7 +39,7 @@ final class GatewayConnection: EtcdConnection {
     /// The document is half as large again.
     /// That of a write has room for the whole state, because deleted values cannot be asked for again.
     var responseBytesMax: Int {
-        let share = gateway.limits.builtBytesMax / 3 * 2
+        let share = min(CallLimits.gatewayResponseBytesMax, gateway.limits.builtBytesMax / 3 * 2)
         return min(CallLimits.gatewayResponseBytesMax, call?.mayHaveWritten == true ? 2 * share : share)
     }
     func peakBytes(of response: Response) -> Int { response.heldBytes + GatewayJSON.expectedBytes(of: response) }

@@ -44,6 +44,7 @@ let noAccessChecks = SwiftSetting.unsafeFlags(["-enforce-exclusivity=unchecked"]
 /// reference alive explicitly.
 let eagerMoves = SwiftSetting.unsafeFlags(["-Xfrontend", "-enable-lexical-lifetimes=false"])
 /// Binding the symbols of Swift's shared libraries takes longer than a whole command of `concord`.
+/// This changes only how the program is linked, and removes no check.
 let staticRuntime = LinkerSetting.unsafeFlags(["-static-stdlib"], .when(platforms: [.linux], configuration: .release))
 /// Only modules that are compiled for the static Foundation name its parts themselves.
 let foundationParts = [

@@ -17,6 +17,7 @@ import Testing
         try directory.write("empty file", [])
         try directory.write("ü/a b%2F?#", "odd")
         try FileManager.default.createDirectory(atPath: "\(directory.path)/empty", withIntermediateDirectories: true)
+        tree.awaitOverlap(of: "POST /v1/txn")
         let imported = await run(["import", directory.path, "/copy", "--in-flight", "8", "--json"], on: tree)
         #expect(imported.code == .success, "\(imported.errorOutput)")
         #expect(imported.json["files"] as? Int == 1203)

@@ -52,6 +52,7 @@ final class MemberTransport: ConcordTransport {
         var exchanges: [Int: Exchange] = [:]
         var inFlight = (now: 0, most: 0)
         var isClosed = false
+        var overlappedLine: String?
 
         init() {
             var start = ReplicaStart(inMemory: "a", id: MemberID(1), listed: ["a"], seed: 1, now: 0)
@@ -106,6 +107,9 @@ final class MemberTransport: ConcordTransport {
     init(fault: (@Sendable (Request) -> Fault?)? = nil) { self.fault = Mutex(fault) }
 
     func setFault(_ fault: (@Sendable (Request) -> Fault?)?) { self.fault.withLock { $0 = fault } }
+
+    /// Holds back the answers to such requests until two requests have been in flight at once, or for 10 real seconds.
+    func awaitOverlap(of line: String) { world.withLock { $0.overlappedLine = line } }
 
     func advance(_ duration: Duration) {
         world.withLock { world in
@@ -175,6 +179,10 @@ final class MemberTransport: ConcordTransport {
         }
         // As on a network, other requests may start before this one is answered.
         await Task.yield()
+        let patience = ContinuousClock.now + .seconds(10)
+        while world.withLock({ $0.overlappedLine == request.line && $0.inFlight.most < 2 }), .now < patience {
+            try? await Task.sleep(for: .milliseconds(1))
+        }
         for await result in results { return try result.get() }
         world.withLock { $0.end(request.index, .failure(.cancelled)) }
         throw .cancelled

@@ -10,8 +10,6 @@ final class CallLedger {
     var callsCount = 0
     var requestBytes = 0
     var responseBytes = 0
-    /// The reads of a connection that are in the `ResponseQueue`, oldest first.
-    var waiting: ArraySlice<ResponseQueue.Place> = []
 }
 
 /// One call of an etcd client, whichever way it came. The services in `Services` are extensions of it.
@@ -48,7 +46,8 @@ final class EtcdCall {
     private var deadline = UInt64.max
     /// Whether a write has gone to the replica.
     private(set) var mayHaveWritten = false
-    var responseWait = ResponseWait.none
+    /// Set while a read has found no memory for its response, and while it runs again.
+    private var responseWait: ResponseWait?
     private let ledgers: (own: CallLedger, all: CallLedger)
     private var requestBytes = 0
     /// The pools that the call is charged to. Most calls are small and alone, and are spared that work.
@@ -210,6 +209,31 @@ final class EtcdCall {
 
     func response(at revision: UInt64) -> Response { Response(frontEnd.header(at: max(revision, 1))) }
 
+    /// Returns whether a read may send a large response now. Otherwise it runs `again` in its turn, because etcd's
+    /// clients do not retry a refusal.
+    /// - Parameter response: `nil` if it has yet to be made.
+    func admits(_ response: Response?, else again: @escaping (StateMachine) -> Void) -> Bool {
+        if let response, response.heldBytes <= OverloadLimits.smallBytes { return true }
+        // The client gets an error in place of a response that is too large.
+        guard isOpen, let way = connection, response?.size ?? 0 <= way.responseBytesMax else { return true }
+        let bytes = response.map(way.peakBytes) ?? 0
+        if responseWait?.isServed == true || gateway.responses.hasRoom(for: bytes, on: channel) {
+            charge(responseBytes: bytes)
+            return true
+        }
+        gateway.metrics.countRefusal(.responseBytes)
+        responseWait = gateway.responses.wait(for: bytes, on: channel, while: { [self] in isOpen }) { [self] hasRoom in
+            if hasRoom { withState(again) } else { end(.tooManyRequests) }
+        }
+        return false
+    }
+
+    /// Lets further responses of this turn see this one. The connection's next run puts its own count in its place.
+    func charge(responseBytes bytes: Int) {
+        channel.held.responses += bytes
+        gateway.account(channel)
+    }
+
     /// Sends a message of a stream.
     func send(_ response: consuming Response) {
         guard isOpen else { return }
@@ -242,7 +266,7 @@ final class EtcdCall {
         self.status = status
         isOccupied = true
         onDrain = nil
-        responseWait = .none
+        responseWait.take()?.end()
         if let watches = watches.take() { frontEnd.watches.close(watches) }
         onEnd.take()?(status)
         if mayHaveWritten, status.code == .unavailable { frontEnd.failedWritesCount += 1 }
@@ -268,9 +292,6 @@ final class EtcdCall {
         guard isOpen else { return }
         guard gateway.now < deadline else { return end(.deadlineExceeded) }
         frontEnd.sweep(by: deadline)
-        if case .queued(let since, _, _) = responseWait, gateway.now >= since + CallLimits.unreadMilliseconds {
-            return end(mayHaveWritten ? .noMemoryForResults : .tooManyRequests)
-        }
         guard method.isLasting else { return }
         if frontEnd.isStopping { return end(.stopped) }
         if gateway.member.isDiverged || requiresLeader && frontEnd.lacksLeader { return end(.noLeader) }
@@ -287,7 +308,7 @@ final class EtcdCall {
 
     private func enqueue(_ response: consuming Response) {
         if outbox.isEmpty { activeAt = gateway.now }
-        responseWait = .none
+        responseWait.take()?.end()
         var response: Response? = response
         changeOutbox { outbox in response.take().map { outbox.append($0) } }
     }

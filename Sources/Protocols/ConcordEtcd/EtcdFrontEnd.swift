@@ -21,7 +21,6 @@ package final class EtcdFrontEnd: FrontEnd {
     let barriers: BarrierQueue
     let watches: EtcdWatchHub
     let reads: JobQueue
-    let responses: ResponseQueue
     /// Apart from `reads`, so that strangers who guess passwords cannot hold those up.
     let passwords: JobQueue
     var logins = RecentLogins()
@@ -62,7 +61,6 @@ package final class EtcdFrontEnd: FrontEnd {
         barriers = BarrierQueue(gateway)
         watches = EtcdWatchHub(gateway, settings)
         reads = JobQueue(gateway)
-        responses = ResponseQueue(gateway)
         passwords = JobQueue(gateway)
     }
 
@@ -74,7 +72,7 @@ package final class EtcdFrontEnd: FrontEnd {
         if !runnable.isEmpty || watches.hasWork || reads.canStart || passwords.canStart || !renewals.isEmpty {
             return 0
         }
-        if !unswept.isEmpty || responses.canServe { return 0 }
+        if !unswept.isEmpty { return 0 }
         return min(barriers.nextDeadline, connectionsCount == 0 ? .max : nextSweep)
     }
 
@@ -227,7 +225,6 @@ package final class EtcdFrontEnd: FrontEnd {
         if !unwelcomed.isEmpty { welcomeConnections() }
         sweep()
         watches.serve(state)
-        responses.serve()
         beginStep()
         while barriers.serveNext(state), mayWork {}
         reads.serve(state)

@@ -78,6 +78,9 @@ package final class Gateway {
     var nextSlowReaderScan: UInt64 = 0
     let copies = CopyTable()
     var nextMemoryScan: UInt64 = 0
+    package private(set) lazy var responses = ResponseQueue(self)
+    /// Whether `responses` has any, so that most turns need not ask it.
+    var hasWaitingResponses = false
 
     package init(member: MemberView, environment: Environment, now: UInt64) {
         self.member = member
@@ -98,6 +101,7 @@ package final class Gateway {
     /// The gateway and its front ends keep each other alive until this call.
     package func releaseFrontEnds() {
         for channel in channels.elements { close(channel) }
+        responses.sweep()
         frontEnds = []
         tickets = TicketTable()
         for entry in copies.entries.elements { entry.revoke() }
@@ -108,7 +112,7 @@ package final class Gateway {
 
     package var nextDeadline: UInt64 {
         if !requests.isEmpty || !abandoned.isEmpty || barriers.isWanted { return 0 }
-        if admission.canServe(limits) { return 0 }
+        if admission.canServe(limits) || hasWaitingResponses && responses.canServe { return 0 }
         var deadline = needsScan ? nextScan : .max
         guard !areFrontEndsIdle else { return deadline }
         for frontEnd in frontEnds { deadline = min(deadline, frontEnd.nextDeadline) }
@@ -117,7 +121,7 @@ package final class Gateway {
 
     package var isWatching: Bool { !areFrontEndsIdle && frontEnds.contains { $0.isWatching } }
     package var isBusy: Bool { frontEnds.contains { $0.isBusy } }
-    private var needsScan: Bool { admission.queuedCount > 0 || exceedsResponseBytes }
+    private var needsScan: Bool { admission.queuedCount > 0 || exceedsResponseBytes || hasWaitingResponses }
 
     package func beginTurn(now: UInt64, wallMilliseconds: UInt64) {
         self.now = now
@@ -126,6 +130,7 @@ package final class Gateway {
         nextScan = now + OverloadLimits.scanMilliseconds
         refuseOverdueRequests()
         dropSlowReaders()
+        if hasWaitingResponses { responses.sweep() }
     }
 
     package func prepare(_ state: StateMachine) {
@@ -154,11 +159,12 @@ package final class Gateway {
     }
 
     package func advance(_ replica: inout Replica) {
-        if !areFrontEndsIdle || now >= nextMemoryScan && holdsMuch { advance(replica.state) }
+        if !areFrontEndsIdle || hasWaitingResponses || now >= nextMemoryScan && holdsMuch { advance(replica.state) }
     }
 
     package func advance(_ state: StateMachine) {
         if now >= nextMemoryScan, holdsMuch { reclaimMemory(state) }
+        if hasWaitingResponses { responses.serve() }
         for frontEnd in frontEnds { frontEnd.advance(state) }
         areFrontEndsIdle = !barriers.isWanted && frontEnds.allSatisfy(\.isIdle)
     }

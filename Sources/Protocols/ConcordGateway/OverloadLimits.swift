@@ -23,6 +23,8 @@ package struct OverloadLimits: Sendable {
     package var residentBytesMax = Int.max
     /// What the worker may encode for watchers that have yet to take it: this much of events, and as much of states.
     var batchBytesMax: Int { responseBytesMax / 4 }
+    /// What the results of writes may hold while they wait for their responses.
+    var keptResultBytesMax: Int { 2 * responseBytesMax }
     /// A job for watchers stops after this much output. The loop keeps as much of its own for watchers that come later.
     var batchStepBytes: Int { max(1, responseBytesMax / 8) }
     /// How many connections may wait for changes. The rest of them, and of the replica's table, is for other requests.
@@ -52,10 +54,8 @@ package struct OverloadLimits: Sendable {
     package static let streamOutputBytes = 256 << 10
     /// More than this is encoded on the worker thread, where it cannot delay a heartbeat. It takes about 2 ms.
     package static let inlineBytesMax = 512 << 10
-    /// A response that waits for the worker counts with one part in this many of its size.
+    /// A read that waits for the worker counts with one part in this many of its size.
     package static let waitingResponseShare = 2
-    /// What the result of a write is charged until it is encoded. Most of its values are shared with the state or the history.
-    package static func waitingBytes(items: Int, size: Int) -> Int { items * 256 + size / 8 }
     /// What a node, an event or an instance counts towards that, besides its key and value.
     package static let itemBytes = ReplicaLimits.itemBytes
     /// The timeout of a shared read barrier, after which it must be requested again.
@@ -97,6 +97,8 @@ package struct OverloadLimits: Sendable {
     package static let slowReaderMilliseconds: UInt64 = 1000
     /// How long a client that still reads may stay behind while another user's response waits for its memory.
     static let displacedMilliseconds: UInt64 = 5000
+    /// How long a response waits in the `ResponseQueue`.
+    static let responseWaitMilliseconds: UInt64 = 60_000
     /// The interval between scans for overdue requests and slow readers.
     static let scanMilliseconds: UInt64 = 50
     /// The interval between two looks at the copies of the state and at the resident memory.

@@ -59,6 +59,7 @@ def main() -> None:
     site = Site()
     slow_readers(site)
     prompt_readers(site)
+    unread_results(site)
     large_deletion(site)
     listing_transactions(site)
 
@@ -78,17 +79,37 @@ def slow_readers(site: Site) -> None:
     print("a large range of etcd passes those of a token that does not read")
 
 
-def prompt_readers(site: Site) -> None:
+def listing_write() -> Request:
     listing = {"request_range": {"key": encoded("e/"), "range_end": encoded("e0")}}
-    request = protocols.http("POST /v3/kv/txn", {"success": [{"request_put": {"key": encoded("z")}}, listing]})
-    links = [site.connect("honest", request) for _ in range(6)]
-    for link in links:
-        link.send(request)
-    with ThreadPoolExecutor(len(links)) as pool:
-        for answer in pool.map(lambda link: link.receive(), links):
-            check(answer.is_success, f"it answers {answer.start!r}")
+    return protocols.http("POST /v3/kv/txn", {"success": [{"request_put": {"key": encoded("z")}}, listing]})
+
+
+def prompt_readers(site: Site) -> None:
+    for number in range(40):
+        site.ask(protocols.http("POST /v1/txn", {"then": [
+            {"op": "put", "path": f"/n/{number}", "value": "x" * 100_000, "parents": True}]}))
+        site.ask(protocols.consul("PUT /v1/txn", [
+            {"KV": {"Verb": "set", "Key": f"n/{number}", "Value": encoded("x" * 100_000)}}]))
+    native = [{"op": "put", "path": "/z", "value": "x"}, {"op": "list", "path": "/n", "values": True}]
+    consul = [{"KV": {"Verb": "set", "Key": "z"}}, {"KV": {"Verb": "get-tree", "Key": "n/"}}]
+    for request, count in [(listing_write(), 24), (protocols.http("POST /v1/txn", {"then": native}), 48),
+                           (protocols.consul("PUT /v1/txn", consul), 48)]:
+        links = [site.connect("honest", request) for _ in range(count)]
+        for link in links:
+            link.send(request)
+        # Even a prompt client takes a moment to begin.
+        time.sleep(0.3)
+        with ThreadPoolExecutor(count) as pool:
+            for answer in pool.map(lambda link: link.receive(), links):
+                check(answer.is_success, f"{request.head} answers {answer.start!r}")
+        for link in links:
+            link.close()
     print("writes with large results wait for memory, and get all of them")
-    links = [site.connect("greedy", request) for _ in range(40)]
+
+
+def unread_results(site: Site) -> None:
+    request = listing_write()
+    links = [site.connect("greedy", request) for _ in range(60)]
     for link in links:
         link.send(request)
     site.ask(request)

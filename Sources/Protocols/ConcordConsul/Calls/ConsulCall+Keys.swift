@@ -82,18 +82,16 @@ extension ConsulCall {
         guard transaction.needsLog else { return try answerReads(transaction) }
         apply(transaction.steps) { [self] result throws(ConsulReply) in
             let (bytes, channel) = (result.bytes, exchange.channel)
-            guard bytes > settings.inlineBytes else { return respond(transaction.reply(result)) }
-            let heldBytes = min(bytes, OverloadLimits.waitingBytes(items: result.entriesCount, size: bytes))
-            let hasRoom =
-                heldBytes <= OverloadLimits.outputBytesMax && !gateway.isOutOfMemory
-                || gateway.admitsResponse(of: heldBytes, on: channel)
-            guard hasRoom, !frontEnd.jobs.isFull(for: channel) else { throw transaction.lacksMemory }
+            if bytes <= settings.inlineBytes, gateway.responses.hasRoom(forResultOf: bytes, on: channel) {
+                return respond(transaction.reply(result))
+            }
             guard bytes <= gateway.limits.builtBytesMax else { throw transaction.reply(.tooLarge) }
-            channel.held.responses = heldBytes
-            gateway.account(channel)
-            try compute(isLarge: true, { transaction.reply(result) }) { [self] reply in
-                channel.held.responses = 0
-                respond(reply)
+            // Values grow by a third in Base64.
+            let size = (result.entriesCount, bytes, bytes / 3 * 4)
+            gateway.responses.encode(result, size: size, on: channel, while: { [self] in isOpen }) {
+                transaction.reply($0)
+            } then: { [self] reply in
+                respond(reply ?? transaction.lacksMemory)
             }
         }
     }

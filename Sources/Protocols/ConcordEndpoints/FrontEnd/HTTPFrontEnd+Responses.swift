@@ -31,6 +31,11 @@ extension HTTPFrontEnd {
             gateway.exceedsResponseBytes(for: connection.channel)
         {
             refuseRead(exchange)
+        } else if bytes > OverloadLimits.smallBytes, case .outcome(let outcome) = reply.result,
+            bytes > OverloadLimits.inlineBytesMax
+                || !gateway.responses.hasRoom(forResultOf: 2 * bytes, on: connection.channel)
+        {
+            respondInTurn(with: reply, size: outcome.resultSize, to: exchange)
         } else if bytes > OverloadLimits.inlineBytesMax {
             // Few of the waiting responses exist at once, but the worker can build them faster than they are freed.
             let heldBytes = max(OverloadLimits.outputBytesMax, bytes / OverloadLimits.waitingResponseShare)
@@ -117,11 +122,8 @@ extension HTTPFrontEnd {
         channel.held.responses = heldBytes
         let isRead = if case .answer = reply.result { true } else { false }
         gateway.account(channel)
-        let compression = compression(of: reply, on: connection)
-        gateway.offload { [routes, localMember, pending = exchange.pending] in
-            var output = ByteQueue()
-            routes.write(reply, for: pending, localMember: localMember, into: &output)
-            return compression?.compressed(message: output.storage) ?? output.storage
+        gateway.offload { [encode = encoder(of: reply, for: exchange)] in
+            encode(reply)
         } then: { [self] bytes in
             guard case .job = connection.activity else { return }
             channel.held.responses = 0
@@ -129,11 +131,44 @@ extension HTTPFrontEnd {
             if isRead, bytes.count > OverloadLimits.outputBytesMax, gateway.exceedsResponseBytes(for: channel) {
                 return refuseRead(exchange)
             }
-            let offset = channel.output.count
-            channel.append(bytes)
-            finish(connection.request.call, on: connection, at: offset, keepAlive: true)
-            release(connection, keepAlive: exchange.pending.keepAlive && staysOpen(connection))
+            send(bytes, for: exchange)
         }
+    }
+
+    /// The client of a write whose result finds no memory learns no more than after a timeout, and may ask again.
+    @inline(never) private func respondInTurn(
+        with reply: ReplicaReply, size: (items: Int, bytes: Int), to exchange: Exchange
+    ) {
+        let connection = exchange.connection
+        connection.activity = .job
+        let isWanted = { if case .job = connection.activity { true } else { false } }
+        let (id, revision, epoch) = (reply.id, reply.revision, reply.epoch)
+        gateway.responses.encode(
+            reply, size: (size.items, size.bytes, 2 * size.bytes), on: connection.channel, while: isWanted,
+            encoder(of: reply, for: exchange)
+        ) { [self] bytes in
+            if let bytes { return send(bytes, for: exchange) }
+            gateway.metrics.countRefusal(.responseBytes)
+            respond(
+                with: ReplicaReply(id: id, result: .failed(.outcomeUnknown), revision: revision, epoch: epoch),
+                to: exchange)
+        }
+    }
+
+    private func encoder(of reply: ReplicaReply, for exchange: Exchange) -> @Sendable (ReplicaReply) -> [UInt8] {
+        let compression = compression(of: reply, on: exchange.connection)
+        return { [routes, localMember, pending = exchange.pending] reply in
+            var output = ByteQueue()
+            routes.write(reply, for: pending, localMember: localMember, into: &output)
+            return compression?.compressed(message: output.storage) ?? output.storage
+        }
+    }
+
+    private func send(_ response: [UInt8], for exchange: Exchange) {
+        let (connection, offset) = (exchange.connection, exchange.connection.channel.output.count)
+        connection.channel.append(response)
+        finish(connection.request.call, on: connection, at: offset, keepAlive: true)
+        release(connection, keepAlive: exchange.pending.keepAlive && staysOpen(connection))
     }
 
     // MARK: The front end's own responses

@@ -19,6 +19,18 @@ extension ReplicaReply.Result {
     }
 }
 
+extension Outcome {
+    /// The nodes that the response shows, and their bytes.
+    var resultSize: (items: Int, bytes: Int) {
+        guard case .applied(let results) = verdict else { return (0, 0) }
+        return results.reduce((0, 0)) { size, result in
+            let nodes = result.nodes ?? []
+            let bytes = nodes.reduce(result.node?.valueCount ?? 0) { $0 + $1.bytesCount + OverloadLimits.itemBytes }
+            return (size.0 + 1 + nodes.count, size.1 + bytes)
+        }
+    }
+}
+
 extension PendingReply {
     /// Whether the response shows an instance whose tags and metadata take long to encode. One turn may answer hundreds.
     @inline(__always) var repeatsManyLabels: Bool {

@@ -51,10 +51,9 @@ extension EtcdCall {
                 let (shown, header) = (isWhole ? result : result.steps[0], header.at(revision))
                 return (Response(shown, header: header), isStream ? RangeParts(shown, header: header) : nil)
             } then: { [self] (response: Response, parts: RangeParts?) in
-                guard
-                    frontEnd.responses.admits(
-                        response, of: self, else: { [self] in answerRead(transaction, in: $0) })
-                else { return gateway.discard((response, parts)) }
+                guard admits(response, else: { [self] in answerRead(transaction, in: $0) }) else {
+                    return gateway.discard((response, parts))
+                }
                 if let parts { sendAll(parts, of: response) } else { reply(response) }
             }
         }
@@ -121,26 +120,25 @@ extension EtcdCall {
         guard shown.entriesCount > CallLimits.inlineItemsMax else {
             return replyInTurn(Response(shown, header: header))
         }
-        // So many entries take much memory themselves, and so cannot wait for it.
-        let bytes = OverloadLimits.waitingBytes(items: shown.entriesCount, size: 0)
-        guard isOpen, let ledger = connection?.ledger, gateway.admitsResponse(of: bytes, on: channel) else {
-            gateway.discard(shown)
-            return end(.noMemoryForResults)
+        let size = (shown.entriesCount, 0, shown.entriesCount * OverloadLimits.itemBytes)
+        gateway.responses.encode(shown, size: size, on: channel, while: { [self] in isOpen }) {
+            Response($0, header: header)
+        } then: { [self] response in
+            if let response { replyInTurn(response) } else { end(.noMemoryForResults) }
         }
-        ledger.responseBytes += bytes
-        channel.held.responses += bytes
-        gateway.account(channel)
-        onEnd = { _ in ledger.responseBytes -= bytes }
-        frontEnd.reads.append(self, { _ in { Response(shown, header: header) } }) { [self] in reply($0) }
     }
 
-    /// A write cannot run again as a read does, so its large response waits as it is, and counts as a request meanwhile.
     private func replyInTurn(_ response: Response) {
-        guard response.size > OverloadLimits.outputBytesMax,
-            !frontEnd.responses.admits(response, of: self, else: { [self] _ in replyInTurn(response) })
+        guard response.size > OverloadLimits.smallBytes, let way = connection, response.size <= way.responseBytesMax
         else { return reply(response) }
-        let bytes = OverloadLimits.waitingBytes(items: response.itemsCount, size: response.size)
-        if hold(requestBytes: bytes) != nil { end(.noMemoryForResults) }
+        let size = (items: response.itemsCount, bytes: response.size, peak: way.peakBytes(of: response))
+        let finish = { [self] (response: Response?) in
+            guard let response else { return end(.noMemoryForResults) }
+            charge(responseBytes: size.peak)
+            reply(response)
+        }
+        if gateway.responses.hasRoom(forResultOf: size.peak, on: channel) { return finish(response) }
+        gateway.responses.encode(response, size: size, on: channel, while: { [self] in isOpen }, { $0 }, then: finish)
     }
 
     /// Carries out an operation whose response has only a header.

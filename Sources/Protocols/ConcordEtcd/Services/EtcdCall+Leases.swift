@@ -161,7 +161,7 @@ extension EtcdCall {
     }
 
     private func mayList(_ count: Int, else again: @escaping () -> Void) -> Bool {
-        count <= CallLimits.inlineListMax || frontEnd.responses.admits(nil, of: self) { _ in again() }
+        count <= CallLimits.inlineListMax || admits(nil) { _ in again() }
     }
 
     /// - Parameter build: returns `nil` to deny the call.

@@ -155,7 +155,7 @@ extension EtcdCall {
                 guard let role = state.access.role(named: name) else { return end(GRPCStatus(.roleNotFound)) }
                 for right in role.etcdRights { answer.add(2, message: right.permission) }
             }
-            if frontEnd.responses.admits(answer, of: self, else: { [self] _ in readAccess(request) }) { reply(answer) }
+            if admits(answer, else: { [self] _ in readAccess(request) }) { reply(answer) }
         }
     }
 }

@@ -7,7 +7,8 @@ import ConcordState
 extension Gateway {
     /// Whether there is anything to take back.
     var holdsMuch: Bool {
-        copies.count > 0 || buffered.requests + buffered.responses + pools.memory.total > OverloadLimits.heavyUserBytes
+        copies.count > 0 || hasWaitingResponses
+            || buffered.requests + buffered.responses + pools.memory.total > OverloadLimits.heavyUserBytes
     }
 
     @inline(never) func reclaimMemory(_ state: StateMachine) {
@@ -37,6 +38,7 @@ extension Gateway {
         for entry in copies.entries.elements {
             if let channel = entry.channel { pinned[channel.slot, default: 0] += entry.meter.bytes }
         }
+        for wait in responses.results { pinned[wait.channel.slot, default: 0] += wait.keptBytes }
         let holders = channels.elements.compactMap { channel -> (PoolUser?, Int, Channel)? in
             let bytes = channel.accounted.requests + channel.accounted.responses + pinned[channel.slot, default: 0]
             guard bytes > OverloadLimits.smallBytes || channel.share.waitingBytes > 0 else { return nil }
@@ -53,7 +55,7 @@ extension Gateway {
     }
 
     /// Returns what the user with the most bytes holds, the largest first.
-    private static func heaviestUser<Item>(of items: [(user: PoolUser?, bytes: Int, item: Item)])
+    static func heaviestUser<Item>(of items: [(user: PoolUser?, bytes: Int, item: Item)])
         -> [(bytes: Int, item: Item)]
     {
         var totals: [Int: Int] = [:]

@@ -13,6 +13,16 @@ struct ReadBarrierTests {
         return leader
     }
 
+    /// The same with five voters, so that a follower's request needs a round too.
+    private func settledLeaderOfFive() -> TestNode {
+        var leader = TestNode(1, of: 5)
+        leader.win(by: 2, 3)
+        leader.receive(
+            message(2, 1, 1, matched(1)), message(3, 1, 1, matched(1)), message(4, 1, 1, matched(1)),
+            message(5, 1, 1, matched(1)))
+        return leader
+    }
+
     private func round(in messages: [Message]) -> UInt64 {
         (messages.rounds + messages.appends.map(\.round)).max() ?? 0
     }
@@ -45,15 +55,34 @@ struct ReadBarrierTests {
     }
 
     @Test func `all barriers of a turn share one round`() {
-        var leader = settledLeader()
+        var leader = settledLeaderOfFive()
         let left = leader.turn { raft in
             for id in UInt64(1)...50 { raft.readBarrier(id: id) }
             raft.receive(message(3, 1, 1, .barrierRequest(.init(id: 5))))
         }
         #expect(left.to(2).count == 1 && left.to(3).count == 1)
-        let answers = leader.receive(message(2, 1, 1, answer(round(in: left))))
+        let answers = leader.receive(
+            message(2, 1, 1, answer(round(in: left))), message(4, 1, 1, answer(round(in: left))))
         #expect(leader.ready.map(\.id) == Array(1...50))
         #expect(answers == [message(1, 3, 1, .barrierResponse(.init(id: 5, index: LogIndex(1))))])
+    }
+
+    @Test func `a follower that makes a quorum with its leader is answered without a round`() {
+        var leader = settledLeader()
+        let request = Message.Body.barrierRequest(.init(id: 5))
+        #expect(
+            leader.receive(message(3, 1, 1, request)) == [
+                message(1, 3, 1, .barrierResponse(.init(id: 5, index: LogIndex(1))))
+            ])
+        #expect(
+            leader.receive(message(3, 1, 0, request)) == [message(1, 3, 1, .barrierResponse(.init(id: 5, index: nil)))],
+            "a request from an earlier term shows nothing")
+    }
+
+    @Test func `a follower's request waits until an entry of the leader's term is committed`() {
+        var leader = TestNode(1, term: 1, log: entries([1, 1]))
+        leader.win(by: 2)
+        #expect(leader.receive(message(3, 1, 2, .barrierRequest(.init(id: 5)))).isEmpty)
     }
 
     @Test func `a barrier's index is at least the commit index at the time of the request`() {
@@ -128,7 +157,7 @@ struct ReadBarrierTests {
     }
 
     @Test func `a leader that steps down fails its own and its followers' barriers`() {
-        var leader = settledLeader()
+        var leader = settledLeaderOfFive()
         leader.turn { raft in
             raft.readBarrier(id: 1)
             raft.receive(message(3, 1, 1, .barrierRequest(.init(id: 5))))

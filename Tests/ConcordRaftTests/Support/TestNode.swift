@@ -100,17 +100,17 @@ struct TestNode {
         turn(at: raft.nextDeadline)
     }
 
-    /// Makes this member the leader of the next term by the vote of `voter`.
+    /// Makes this member the leader of the next term by the votes of `voters`.
     @discardableResult
-    mutating func win(by voter: UInt128) -> [Message] {
+    mutating func win(by voters: UInt128...) -> [Message] {
         passDeadline()
-        let term = raft.raftStatus.term.rawValue
-        receive(
-            message(
-                voter, raft.id.rawValue, term, .preVoteResponse(.init(requestedTerm: Term(term + 1), granted: true))))
-        return receive(
-            message(
-                voter, raft.id.rawValue, term + 1, .voteResponse(.init(requestedTerm: Term(term + 1), granted: true))))
+        let (id, term) = (raft.id.rawValue, raft.raftStatus.term.rawValue)
+        for voter in voters {
+            receive(message(voter, id, term, .preVoteResponse(.init(requestedTerm: Term(term + 1), granted: true))))
+        }
+        return voters.flatMap {
+            receive(message($0, id, term + 1, .voteResponse(.init(requestedTerm: Term(term + 1), granted: true))))
+        }
     }
 
     var role: Role { raft.raftStatus.role }

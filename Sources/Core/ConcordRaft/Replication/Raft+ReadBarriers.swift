@@ -70,7 +70,10 @@ extension Raft {
             refuseBarrier(barrier, requester: member)
             return
         }
-        addBarrier(barrier, requester: member)
+        // The request shows that its sender was still in this term after the reads began, as an answer to a round would.
+        guard commitIndex >= leaderState.firstIndex, log.configuration.hasQuorum(where: { $0 == id || $0 == member })
+        else { return addBarrier(barrier, requester: member) }
+        send(.barrierResponse(.init(id: barrier, index: commitIndex)), to: member)
     }
 
     mutating func handleBarrierResponse(from member: MemberID, _ response: Message.BarrierResponse) {

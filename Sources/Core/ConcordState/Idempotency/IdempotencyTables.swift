@@ -205,10 +205,12 @@ struct IdempotencyTables: Sendable {
     private func recall(sharing place: inout Place) -> LookupResult? {
         let name = place.name
         var (cursor, isUsed, isUsedByCaller) = (outcomes.seek(name), false, false)
-        while let record = outcomes.record(at: cursor), record.key.count >= name.count,
-            record.key.count == name.count || record.key[name.count] == 0,
-            ByteOrder.compare(record.key, name.count, name, name.count) == 0
-        {
+        func isUse(_ record: borrowing OutcomeRecord) -> Bool {
+            let key = record.key
+            return key.count >= name.count && (key.count == name.count || key[name.count] == 0)
+                && ByteOrder.compare(key, name.count, name, name.count) == 0
+        }
+        while outcomes.read(at: cursor, isUse) == true, let record = outcomes.record(at: cursor) {
             if record.operationHash == place.hash { return .known(record.outcome) }
             isUsed = true
             if record.account.forAdministration == place.account.forAdministration { isUsedByCaller = true }

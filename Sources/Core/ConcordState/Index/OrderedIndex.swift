@@ -87,6 +87,12 @@ extension OrderedIndex {
         leaves.read(cursor.leaf) { cursor.position < $0.count ? $0[cursor.position] : nil }
     }
 
+    /// The same for a part of the record, without copying the whole.
+    @inline(__always)
+    package borrowing func read<Result>(at cursor: Cursor, _ body: (borrowing Record) -> Result) -> Result? {
+        leaves.read(cursor.leaf) { cursor.position < $0.count ? body($0.records[cursor.position]) : nil }
+    }
+
     @inline(__always)
     package func advance(_ cursor: inout Cursor) {
         cursor.position += 1

@@ -28,6 +28,18 @@ import Testing
         }
     }
 
+    @Test func `a text full of quotation marks is escaped, and read back, as by Foundation`() throws {
+        var random = SeededRandom(seed: 3)
+        for count in Array(0..<40) + [250, 256, 270, 5000] {
+            let text = (0..<count).map { _ in ["\"", "\\", "#", "]", "!", "a"][Int(random.below(6))] }.joined()
+            var writer = ByteWriter()
+            writer.writeJSONStringLossy(Array(text.utf8))
+            #expect(try writer.bytes == [UInt8](JSONEncoder().encode(text)))
+            var scanner = JSONScanner(writer.bytes + #","and a text after it""#.utf8)
+            #expect(try scanner.string() == Array(text.utf8) && scanner.position == writer.count)
+        }
+    }
+
     @Test func `a stored document is read where it lies`() {
         let json = TrustedJSON(#"{"a":1,"list":["x",{"a":"}"},-2.5e3,null],"b\"":{},"a":65536}"#)
         func member(_ name: String) -> TrustedJSON { json[Array(name.utf8)] }

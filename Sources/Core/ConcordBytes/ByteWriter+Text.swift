@@ -16,6 +16,19 @@ extension ByteWriter {
         }
     }
 
+    /// Writes the contents of a JSON string with `\"` and `\\` resolved, as long as nothing but those and printable ASCII come.
+    /// - Returns: where it has stopped, which may be a few bytes early.
+    package mutating func writeJSONUnquoted(_ text: [UInt8], from start: Int) -> Int {
+        precondition(start >= 0 && start <= text.count, "a position lies outside its bytes")
+        var (position, isStopped) = (start, false)
+        while !isStopped, text.count - position > 9 {
+            let end = min(position + 256, text.count - 9)
+            write(atMost: end - position + 16) { position = $0.writeUnquoted(text, in: position..<end) }
+            isStopped = position < end
+        }
+        return position
+    }
+
     /// Writes Base64 with padding (RFC 4648 §4).
     package mutating func writeBase64(_ value: ArraySlice<UInt8>) {
         write(atMost: (value.count + 2) / 3 * 4) { $0.writeBase64(value) }
@@ -28,6 +41,12 @@ private let base64Pairs: [UInt16] = {
     return (0..<4096).map { UInt16(digits[$0 >> 6]) | UInt16(digits[$0 & 63]) << 8 }
 }()
 
+/// Sets the high bit of exactly those bytes that are zero.
+@inline(__always) private func zeros(in word: UInt64) -> UInt64 {
+    let low: UInt64 = 0x7F7F_7F7F_7F7F_7F7F
+    return ~(((word & low) &+ low) | word | low)
+}
+
 extension ReservedBytes {
     @inline(__always) fileprivate mutating func writeEscaped(_ text: [UInt8], in range: Range<Int>) {
         let ones: UInt64 = 0x0101_0101_0101_0101
@@ -38,9 +57,14 @@ extension ReservedBytes {
                 if position &+ 8 <= range.upperBound {
                     let word = UInt64(
                         littleEndian: unsafe bytes.loadUnaligned(fromByteOffset: position, as: UInt64.self))
-                    let quotes = ((word ^ (ones &* 0x22)) &- ones) | ((word ^ (ones &* 0x5C)) &- ones)
-                    let controls = (word &- ones &* 0x20) | ((word ^ (ones &* 0x7F)) &- ones)
-                    let plain = ((quotes | controls) & ~word & (ones &* 0x80)).trailingZeroBitCount / 8
+                    let quotes = (zeros(in: word ^ (ones &* 0x22)) | zeros(in: word ^ (ones &* 0x5C))) >> 7
+                    let controls = ((word &- ones &* 0x20) | ((word ^ (ones &* 0x7F)) &- ones)) & ~word & (ones &* 0x80)
+                    if quotes != 0, controls == 0 {
+                        writeQuoting(word, marked: quotes)
+                        position &+= 8
+                        continue
+                    }
+                    let plain = (quotes | controls).trailingZeroBitCount / 8
                     // The whole word is stored, and only its plain bytes are kept.
                     write(word)
                     count &-= 8 &- plain
@@ -51,6 +75,21 @@ extension ReservedBytes {
                 position &+= 1
             }
         }
+    }
+
+    /// JSON within JSON has a quotation mark every few bytes, so a branch for each would be mispredicted all the time.
+    /// - Parameter marked: has 1 in each byte that needs a backslash.
+    @inline(__always) private mutating func writeQuoting(_ word: UInt64, marked: UInt64) {
+        let target = unsafe claim(16)
+        // Each byte of the product counts the backslashes up to its own.
+        let shifts = marked &* 0x0101_0101_0101_0101
+        // Safe: the last store is at an offset of at most 15, within the claimed bytes.
+        unsafe target.initializeMemory(as: UInt8.self, repeating: 0x5C, count: 16)
+        for index in 0..<8 {
+            let offset = index &+ Int(shifts >> (8 * index) & 0xFF)
+            unsafe target.storeBytes(of: UInt8(truncatingIfNeeded: word >> (8 * index)), toByteOffset: offset, as: UInt8.self)
+        }
+        count &-= 8 &- Int(shifts >> 56)
     }
 
     @inline(__always) private mutating func writeEscaped(_ byte: UInt8) {
@@ -66,6 +105,30 @@ extension ReservedBytes {
             write(0x30 + byte >> 4)
             write(byte & 15 + (byte & 15 < 10 ? 0x30 : 0x57))
         default: write(byte)
+        }
+    }
+
+    /// Nine more bytes must follow the range, and the returned position may lie among them.
+    @inline(__always) fileprivate mutating func writeUnquoted(_ text: [UInt8], in range: Range<Int>) -> Int {
+        let ones: UInt64 = 0x0101_0101_0101_0101
+        // Safe: every load begins within the range, and ends within the nine bytes after it.
+        return unsafe text.withUnsafeBytes { bytes in
+            var position = range.lowerBound
+            while position < range.upperBound {
+                let word = UInt64(littleEndian: unsafe bytes.loadUnaligned(fromByteOffset: position, as: UInt64.self))
+                let quotes = ((word ^ (ones &* 0x22)) &- ones) | ((word ^ (ones &* 0x5C)) &- ones)
+                let others = word | (word &- ones &* 0x20) | (word &+ ones)
+                let plain = ((quotes | others) & (ones &* 0x80)).trailingZeroBitCount / 8
+                write(word)
+                count &-= 8 &- plain
+                position &+= plain
+                if plain == 8 { continue }
+                let next = unsafe bytes[position &+ 1]
+                guard unsafe bytes[position] == 0x5C, next == 0x22 || next == 0x5C else { break }
+                write(next)
+                position &+= 2
+            }
+            return position
         }
     }
 

@@ -99,6 +99,7 @@ public import ConcordBytes
                 if scalar.isASCII { $0.write(UInt8(truncatingIfNeeded: scalar.value)) }
             }
             if !scalar.isASCII { text.bytes += scalar.utf8 }
+            position = text.writeJSONUnquoted(bytes, from: position)
             start = position
         } while try skipToEscape()
         text.writeRaw(bytes, in: start..<position - 1)

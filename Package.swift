@@ -243,7 +243,7 @@ let package = Package(
             "ConcordAgentCore",
             [
                 "ConcordServiceFiles", "ConcordConsul", "ConcordGateway", "ConcordAPI", "ConcordHTTP", "ConcordReplica",
-                "ConcordModel", "ConcordBytes",
+                "ConcordModel", "ConcordBytes", "ConcordText",
             ]),
         module("ConcordConsole"),
         module("ConcordKerberos", ["CConcordKerberos", "ConcordZooKeeper"]),

@@ -2094,6 +2094,11 @@ paths:
       summary: Read a machine's lease, secret and checks, as its agent
       description: May wait up to 100 ms for the reads of other agents. Needs `services:admin:/@machines/NAME/`.
       parameters:
+        - name: neighbours
+          in: query
+          description: Returns the other machines that the agent watches, in place of the view. Needs `services:admin:/@machines/`.
+          schema: {type: boolean}
+          example: true
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/successor"
@@ -2117,11 +2122,15 @@ paths:
       summary: Report the results of a machine's checks, as its agent
       description: |
         An entry has `check` and `status`, or else `checked`, which lists an instance again after its machine was away.
-        Entries about other machines are ignored. Needs `services:admin:/@machines/NAME/`.
+        Both name an instance by `service` and `id`, and entries about other machines are ignored. Needs
+        `services:admin:/@machines/NAME/`.
+
+        From feature level 7, the body can instead be one entry with `agent`, or a witness's word: up to 16 entries with
+        `unreached` and `since`, which need `services:admin:/@machines/`.
       parameters:
         - name: lease
           in: query
-          description: The machine's lease; any other gets `conflict`. `checked` needs it.
+          description: The machine's lease; any other gets `conflict`. `checked` and `agent` need it.
           schema: {type: string, pattern: "^[0-9a-fA-F]{16}$"}
           example: "00000000000003e8"
         - $ref: "#/components/parameters/timeout"
@@ -2136,7 +2145,6 @@ paths:
               maxItems: 100
               items:
                 type: object
-                required: [service, id]
                 properties:
                   service: {type: string}
                   id: {type: string}
@@ -2144,6 +2152,9 @@ paths:
                   status: {type: string, enum: [passing, warning, failing, unreachable]}
                   reason: {type: string}
                   checked: {type: boolean}
+                  agent: {$ref: "#/components/schemas/AgentCondition"}
+                  unreached: {type: string, description: The name of a silent machine.}
+                  since: {type: integer, description: When its silence began on the cluster clock.}
             example: [{service: web, id: web1, check: up, status: passing}]
       responses:
         "200":
@@ -4489,6 +4500,15 @@ components:
               ttl_ms: {type: integer}
               instances: {type: integer}
               metadata: {$ref: "#/components/schemas/MachineMetadata"}
+              agent: {$ref: "#/components/schemas/AgentCondition"}
+    AgentCondition:
+      type: object
+      description: What an agent has last told of itself. At most 4 KiB.
+      required: [build, members, faults]
+      properties:
+        build: {type: string}
+        members: {type: array, items: {type: string}, description: The URLs that it was given.}
+        faults: {type: array, items: {type: string}}
     MachineMetadata:
       type: object
       description: At most 4 KiB. A name has up to 128 letters, digits, `-` and `_`, and does not begin with `consul-`.

@@ -110,8 +110,14 @@ import Testing
         "POST /v1/machines/{name}/leave": [Sample("", needs: [machine], status: 404)],
         "PUT /v1/machines/{name}": [Sample("", needs: [machine, lease])],
         // With so short a timeout, the read does not wait for others.
-        "GET /v1/machines/{name}": [Sample("?timeout=100ms", needs: [machine], status: 404)],
-        "POST /v1/machines/{name}": [Sample(" []", needs: [machine])],
+        "GET /v1/machines/{name}": [
+            Sample("?timeout=100ms", needs: [machine], status: 404),
+            Sample("?neighbours&timeout=100ms", needs: [.toWitness]),
+        ],
+        "POST /v1/machines/{name}": [
+            Sample(" []", needs: [machine]),
+            Sample(#" [{"unreached":"b","since":1}]"#, needs: [.toWitness], status: 409),
+        ],
         "DELETE /v1/machines/{name}": [Sample("?as=left&lease=LEASE", needs: [machine], status: 404)],
         "POST /v1/topics/{name}": [" message"],
         "GET /v1/topics/{name}": ["", "?follow", "?wait=1s"],

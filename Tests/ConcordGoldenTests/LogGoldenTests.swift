@@ -86,7 +86,7 @@ import Testing
                 "grant a lease with a lock",
                 .lease(.grant(ttlMilliseconds: 10_000, lock: FirstLock(Key(text: "/l"), value: [1])))
             ),
-        ]
+        ] + MachineGoldenTests.operationsOfWitnesses
 
     static let registration: InstanceRegistration = {
         func probed(_ name: String, _ kind: Probe.Kind, _ tls: Probe.TLS? = nil) -> CheckDefinition {

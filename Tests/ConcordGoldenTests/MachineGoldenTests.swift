@@ -63,6 +63,14 @@ import Testing
         return ("machine: attach with metadata", .service(.machine(.attach(machine))))
     }
 
+    static var operationsOfWitnesses: [(name: String, value: Operation)] {
+        let all: [(String, MachineOperation)] = [
+            ("describe", .describe(machine: [0x4E], lease: LeaseID(2), condition: [0x7B, 0x7D])),
+            ("witness", .witness(machine: [0x4E], unreached: [MachineSilence(of: [0x4D], since: 258)])),
+        ]
+        return all.map { ("machine: " + $0, .service(.machine($1))) }
+    }
+
     @Test func `an image with identities and departures matches its golden bytes`() throws {
         var state = StateMachine()
         _ = state.apply(Command(operation: .raiseFeatureLevel(6)))

@@ -48,6 +48,7 @@ extension StateMachine {
             let prefix = ServiceInstanceKey.prefix(of: service)
             return .instances(try instances(below: prefix, &budget).map { $0.instance })
         case .machines: return .machines(try listedMachines(&budget))
+        case .neighbours(let name): return .neighbours(try neighbours(of: name, &budget))
         case .machine(let name): return .machine(try view(ofMachine: name, &budget))
         case .services: return .services(try services(&budget))
         case .registry: return .registry(try instances(below: ServiceInstanceKey.root, &budget))

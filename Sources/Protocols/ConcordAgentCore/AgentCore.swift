@@ -17,6 +17,12 @@ package struct AgentCore {
         package var identity: MachineIdentity
         package var ttlMilliseconds: UInt64
         package var metadata: [String: String] = [:]
+        /// Whether the operator has chosen the id.
+        package var isIDGiven = false
+        /// Without it, the agent tells the cluster nothing of itself.
+        package var build: String?
+        /// The URLs that it was given.
+        package var members: [String] = []
 
         package init(name: String, address: String?, identity: MachineIdentity, ttlMilliseconds: UInt64) {
             self.name = name
@@ -29,6 +35,8 @@ package struct AgentCore {
     private var desk: Desk
     private var keeper: MachineKeeper
     private var reconciler = Reconciler()
+    private var witness = Witness()
+    private var memory: AgentMemory?
 
     package init(_ settings: Settings, seed: UInt64) {
         desk = Desk(settings: settings)
@@ -37,7 +45,10 @@ package struct AgentCore {
 
     package var standing: AgentStanding {
         var standing = keeper.standing(desk.settings)
-        standing.troubles = reconciler.checks.troubles
+        standing.troubles = reconciler.checks.troubles.merging(
+            reconciler.reported.troubles(now: desk.now), uniquingKeysWith: max)
+        standing.reportedChecks = reconciler.reported.names
+        standing.files = reconciler.files.verdict
         return standing
     }
 
@@ -45,12 +56,27 @@ package struct AgentCore {
         desk.now = now
         switch input {
         case .tokens(let own, let lent):
-            if own != desk.token { reconciler.offerAgain() }
+            if own != desk.token {
+                reconciler.offerAgain()
+                witness.offerAgain()
+            }
+            if lent != desk.lentToken { desk.found[.anonymousToken] = nil }
             desk.token = own
             desk.lentToken = lent
         case .files(let files): reconciler.adopt(files)
-        case .changed(let change): reconciler.note(change)
-        case .checked(let id, let result): reconciler.checks.record(result, of: id)
+        case .changed(let change):
+            reconciler.note(change)
+            remember()
+        case .reported(let report, let isDelivered):
+            reconciler.reported.note(report, isDelivered: isDelivered, now: now)
+        case .checked(let id, let result):
+            if !witness.record(result, of: id, desk) { reconciler.checks.record(result, of: id) }
+        case .recalled(let kept):
+            memory = kept
+            reconciler.recall(kept, desk.settings)
+            desk.effects.members = kept.members(for: desk.settings)
+        case .fault(let fault, let text): desk.found[fault] = text
+        case .besideMember(let isBeside): witness.isBesideMember = isBeside
         case .address(let address, let isLocal): keeper.note(address, isLocal: isLocal, &desk)
         case .memberChanged:
             keeper.noteNewRoute()
@@ -59,7 +85,15 @@ package struct AgentCore {
         case .answered(let id, let result):
             if keeper.receive(result, of: id, &desk) { reconciler.isStale = true }
             reconciler.receive(result, of: id, &keeper, &desk)
+            witness.receive(result, of: id, &desk)
+            if desk.effects.members != nil { remember() }
         }
+    }
+
+    private mutating func remember() {
+        guard let view = reconciler.view else { return }
+        let present = AgentMemory(desk.settings, view, registrations: reconciler.remembered.lapsing)
+        if exchange(&memory, with: present) != present { desk.effects.memory = present }
     }
 
     package mutating func endTurn(now: UInt64) -> AgentEffects {
@@ -68,10 +102,14 @@ package struct AgentCore {
         var deadline = keeper.nextDeadline
         if let attachment = keeper.usableAttachment(now: now) {
             reconciler.advance(attachment, &desk)
-            deadline = min(deadline, reconciler.nextDeadline)
+            witness.advance(in: reconciler.view?.fleet, &desk)
+            deadline = min(deadline, reconciler.nextDeadline, witness.nextDeadline)
+        } else {
+            reconciler.reported.expire(now: now)
+            witness.lapse()
         }
         if !keeper.isDeparting {
-            desk.effects.checks = reconciler.checks.takeDue(now: now)
+            desk.effects.checks += reconciler.checks.takeDue(now: now)
             deadline = min(deadline, reconciler.checks.nextDeadline)
         }
         desk.effects.nextDeadline = deadline
@@ -85,6 +123,14 @@ package enum AgentInput: Sendable {
     /// All service files. Nothing is registered before they have come once.
     case files([SavedFile])
     case changed(CallerChange)
+    /// One that is not delivered is passed on when the members are back.
+    case reported(CallerReport, isDelivered: Bool)
+    /// What an earlier run has kept. It comes before the first turn.
+    case recalled(AgentMemory)
+    /// `nil` ends the fault.
+    case fault(AgentFault, String?)
+    /// Whether a member runs on this machine; `nil` if that cannot be told.
+    case besideMember(Bool?)
     /// Every call gets exactly one answer.
     case answered(AgentCall.ID, AgentCall.Answer)
     case checked(ProbeID, ProbeResult)
@@ -112,6 +158,8 @@ package struct AgentEffects {
     package var checks: [(id: ProbeID, work: AgentChecks.Work)] = []
     /// The members' client URLs, if the cluster has named them in this turn.
     package var members: [String]?
+    /// What to keep for the next start, if that has changed.
+    package var memory: AgentMemory?
     package var notices: [AgentNotice] = []
     package var nextDeadline = UInt64.max
 }
@@ -146,6 +194,13 @@ package struct AgentStanding: Sendable {
     package var hasLeft: Bool
     /// The instances with a check that the agent has last found not to pass, and their worst statuses.
     var troubles: [ServiceInstanceKey: CheckStatus] = [:]
+    var reportedChecks: [ReportedChecks.Name] = []
+    package var files = FilesVerdict()
+
+    /// Whether the agent could pass the report on later.
+    package func knowsCheck(of report: CallerReport) -> Bool {
+        reportedChecks.contains { $0.isMeant(by: report.stated) }
+    }
 }
 
 /// What the parts of the core share during a turn.
@@ -154,10 +209,13 @@ struct Desk {
     var now: UInt64 = 0
     var token: String?
     var lentToken: String?
+    var found: [AgentFault: String] = [:]
     var effects = AgentEffects()
     private var lastCall: AgentCall.ID = 0
 
     init(settings: AgentCore.Settings) { self.settings = settings }
+
+    var faults: [String] { AgentFault.allCases.compactMap { found[$0] } }
 
     mutating func send(_ request: MemberRequest, patience: UInt64 = AgentLimits.callMilliseconds) -> AgentCall.ID {
         lastCall += 1

@@ -45,6 +45,8 @@ package enum AgentLimits {
 
     /// Covers the TLS handshake on a link with a round trip of 300 ms.
     package static let connectMilliseconds: UInt64 = 2000
+    /// One of a member's several addresses gets this long, before the next is tried.
+    package static let addressMilliseconds: UInt64 = 500
     /// The connections to a member that are kept for later requests. A member closes them after a minute or more.
     /// While as many are in use, further requests of callers are multiplexed.
     package static let spareConnectionsMax = 4
@@ -53,6 +55,8 @@ package enum AgentLimits {
     package static let callMilliseconds: UInt64 = 5000
     /// A stopping agent tries this long to say so, and gives each member a third. Supervisors wait for 5 s or more.
     package static let farewellMilliseconds: UInt64 = 3000
+    /// How long a reload waits for what the cluster says to the files' services, which it is offered one by one.
+    package static let reloadMilliseconds: UInt64 = 30_000
     /// How often it reads its token files, and looks whether the machine still has its address.
     package static let watchMilliseconds: UInt64 = 2000
     package static let retryMilliseconds: UInt64 = 1000
@@ -64,6 +68,14 @@ package enum AgentLimits {
     package static let homecomingWaitMillisecondsMax: UInt64 = 300_000
     /// How often it offers a service file again that was refused, and repeats a warning.
     package static let complaintMilliseconds: UInt64 = 60_000
+
+    /// An agent reads its neighbours once in this time for each machine of the fleet, but twice in a TTL at most.
+    static let neighbourMillisecondsEach: UInt64 = 600
+    /// The longest pause between those reads, and between two tries of a neighbour that is alive.
+    static let neighbourMillisecondsMax: UInt64 = 600_000
+    /// What an agent tells of itself has at most so many URLs and faults.
+    static let toldMembersMax = 9
+    static let toldFaultsMax = 8
 
     /// A lookup gets its last answer if no member has answered in this time, which resolvers wait for.
     package static let lookupMilliseconds: UInt64 = 1000

@@ -64,7 +64,8 @@ package struct AgentLookup: Sendable {
         if isKnown, wait == nil { terms.deadline = began + AgentLimits.lookupMilliseconds }
         terms.endsWhenAway = isKnown || awaySince == nil
         isAskingCluster = true
-        return .ask(request, terms)
+        // An answer that only says "not modified" would leave nothing to repeat.
+        return .ask(isKnown || wait != nil || cache.ageMax == 0 ? request : request.unconditional, terms)
     }
 
     private mutating func stepInOutage(
@@ -78,7 +79,7 @@ package struct AgentLookup: Sendable {
         hasAskedSurvivors = true
         var terms = OfferTerms.ofSurvivors
         if stale != nil { terms.deadline = now + AgentLimits.survivorMilliseconds }
-        return .ask(request.allowingStale, terms)
+        return .ask(request.allowingStale.unconditional, terms)
     }
 }
 

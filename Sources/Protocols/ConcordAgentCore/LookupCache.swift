@@ -26,6 +26,11 @@ package struct LookupCache: Sendable {
     /// Takes a member's latest word. A refusal ends the entry, so a revoked token does not keep its answers.
     /// - Parameter key: stands for the lookup and for the token that has made it.
     package mutating func record(_ response: ServiceResponse, for key: [UInt8], now: UInt64) {
+        if response.status == 304, let known = entries[key]?.response,
+            known.text(ofHeader: "Etag") == response.text(ofHeader: "Etag")
+        {
+            return entries[key] = Entry(response: known, answeredAt: now, comparedAt: now)
+        }
         // Consul's agent/health gives its verdict as 429 or 503. Only an answer has an index.
         let isVerdict = response.isTransient && response.number(ofHeader: "X-Consul-Index") != nil
         guard isVerdict || !response.isTransient else { return }

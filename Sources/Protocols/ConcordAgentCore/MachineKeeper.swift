@@ -16,6 +16,12 @@ struct Attachment {
             MachineClaim(name: Array(settings.name.utf8), secret: view.secret, isFromFile: isFromFile),
             address: view.address)
     }
+
+    func request(telling content: MachineReportDocument.Content, _ desk: Desk) -> MemberRequest {
+        desk.request(
+            .post, query: "?lease=\(HexadecimalText.text(lease.rawValue))",
+            body: MachineReportDocument.body(of: content))
+    }
 }
 
 /// Attaches the machine, renews its lease, and tells the cluster of its departure. A renewal never waits for another
@@ -28,6 +34,9 @@ struct MachineKeeper {
     /// Set while the record is missing or wrong. A lease that is left is renewed meanwhile.
     private var attachAt: UInt64? = 0
     private var attaching: AgentCall.ID?
+    /// Whether `attaching` only reads the record, and whether that has just shown no other agent of this machine.
+    private var isLooking = false
+    private var hasLooked = false
     /// The status with which the latest attempt was refused.
     private var refusal: Int?
 
@@ -80,17 +89,20 @@ struct MachineKeeper {
 
     mutating func advance(_ desk: inout Desk) {
         guard !isDeparting else { return sendDeparture(&desk) }
-        if let attachAt, attachAt <= desk.now, attaching == nil {
+        if let attachAt, attachAt <= desk.now, attaching == nil, desk.settings.isIDGiven, !hasLooked {
+            isLooking = true
+            attaching = desk.send(desk.request(.get), patience: MachineKeeper.patience(desk.settings))
+        } else if let attachAt, attachAt <= desk.now, attaching == nil {
+            hasLooked = false
             let settings = desk.settings
             var query = "?ttl_ms=\(settings.ttlMilliseconds)&id=\(HexadecimalText.text(settings.identity.id))"
             query += "&boot=\(HexadecimalText.text(settings.identity.boot))"
             if let address = settings.address { query += "&address=\(address)" }
             if let attachment { query += "&from=\(attachment.view.address)" }
-            // After a partition, the leader gives the agents one TTL to return.
-            let patience = min(settings.ttlMilliseconds / 2, AgentLimits.callMilliseconds)
             let body =
                 settings.metadata.isEmpty ? [] : JSONDocument.encode(AttachmentRequest(metadata: settings.metadata))
-            attaching = desk.send(desk.request(.put, query: query, body: body), patience: patience)
+            attaching = desk.send(
+                desk.request(.put, query: query, body: body), patience: MachineKeeper.patience(settings))
         }
         guard hasLease, let attachment, renewing == nil, renewAt <= desk.now else { return }
         let path = "/v1/leases/\(HexadecimalText.text(attachment.lease.rawValue))/keepalive"
@@ -100,11 +112,16 @@ struct MachineKeeper {
         renewing = (desk.send(request, patience: desk.settings.ttlMilliseconds / 5), attachment.lease, desk.now)
     }
 
+    /// After a partition, the leader gives the agents one TTL to return.
+    private static func patience(_ settings: AgentCore.Settings) -> UInt64 {
+        min(settings.ttlMilliseconds / 2, AgentLimits.callMilliseconds)
+    }
+
     /// - Returns: whether the machine's record may have changed.
     mutating func receive(_ answer: AgentCall.Answer, of id: AgentCall.ID, _ desk: inout Desk) -> Bool {
         if id == attaching {
             attaching = nil
-            attached(answer, &desk)
+            if exchange(&isLooking, with: false) { looked(answer, &desk) } else { attached(answer, &desk) }
         } else if id == departure?.call {
             departed(answer, &desk)
         } else if let renewal = renewing, renewal.id == id {
@@ -113,6 +130,21 @@ struct MachineKeeper {
             return renewed(answer, sentAt: renewal.sentAt, &desk)
         }
         return false
+    }
+
+    /// The members take the same boot at the same address for a restart, because a container's id may change. An id that
+    /// the operator has given does not.
+    private mutating func looked(_ answer: AgentCall.Answer, _ desk: inout Desk) {
+        guard let response = response(in: answer, &desk), !response.isTransient else {
+            return attachAt = desk.now + retryDelay(desk.settings)
+        }
+        guard response.status == 200, let view = try? MachineView(decoding: response.body), view.lease != nil,
+            view.departure == nil, view.isOfTwin(desk.settings)
+        else { return hasLooked = true }
+        refusal = 409
+        loseLease()
+        attachAt = desk.now + AgentLimits.retryMilliseconds
+        desk.notify(.refused("another agent on this machine has the same name, and another --id"))
     }
 
     private mutating func attached(_ answer: AgentCall.Answer, _ desk: inout Desk) {
@@ -197,7 +229,9 @@ struct MachineKeeper {
     /// - Returns: whether the view is that of the current attachment.
     mutating func confirm(_ view: MachineView?, of number: Int, _ settings: AgentCore.Settings) -> Bool {
         guard let attachment, attachment.number == number, attachAt == nil else { return false }
-        guard let view, view.cluster == attachment.view.cluster, view.lease == attachment.lease else {
+        guard let view, view.cluster == attachment.view.cluster, view.lease == attachment.lease,
+            !view.isOfTwin(settings)
+        else {
             loseLease()
             return false
         }
@@ -241,5 +275,11 @@ struct MachineKeeper {
         guard let response = response(in: answer, &desk), let kind = departure?.kind else { return }
         hasDeparted = !response.isTransient || desk.now >= safeUntil
         desk.notify(response.status == 200 ? .departed(kind) : .refused(response.complaint))
+    }
+}
+
+extension MachineView {
+    fileprivate func isOfTwin(_ settings: AgentCore.Settings) -> Bool {
+        settings.isIDGiven && identity?.boot == settings.identity.boot && identity != settings.identity
     }
 }

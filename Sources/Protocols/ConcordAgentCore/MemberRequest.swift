@@ -4,7 +4,7 @@ package import ConcordGateway
 package import ConcordHTTP
 
 /// A request for whichever member takes it.
-package struct MemberRequest: Sendable {
+package struct MemberRequest: Equatable, Sendable {
     package var method: HTTPMethod
     package var target: [UInt8]
     /// Whole header lines, without those that belong to one connection.
@@ -47,6 +47,14 @@ package struct MemberRequest: Sendable {
         replacing(
             ["index", "hash", "wait", "after", "consistency", "stale", "cached"],
             with: target.starts(with: MachineHeader.consulPrefix.utf8) ? "stale" : "consistency=local")
+    }
+
+    /// The same lookup, but one that gets the whole answer.
+    var unconditional: MemberRequest {
+        var request = self
+        request.headers = headers.split(separator: 0x0A).filter { !$0.starts(with: "If-None-Match:") }
+            .flatMap { Array($0) + [0x0A] }
+        return request
     }
 
     /// The same request with another time to wait.
@@ -100,11 +108,18 @@ extension ServiceResponse {
     /// The status and the text of an error, for the log.
     package var complaint: String { "\(status) \(String(decoding: body.prefix(512), as: UTF8.self))" }
 
+    /// The same for a person, without what changes from one answer to the next.
+    package var explanation: String {
+        TokenText.redacted(JSONDocument.decodeReply(Problem.self, from: body)?.detail ?? complaint)
+    }
+
     /// - Parameter name: as `endToEndLines` spells it.
-    package func number(ofHeader name: String) -> UInt64? {
+    package func number(ofHeader name: String) -> UInt64? { text(ofHeader: name).flatMap { UInt64($0) } }
+
+    func text(ofHeader name: String) -> String? {
         let prefix = "\(name): ".utf8
         let line = headers.split(separator: 0x0A).first { $0.starts(with: prefix) }
-        return line.flatMap { UInt64(String(decoding: $0.dropFirst(prefix.count).dropLast(), as: UTF8.self)) }
+        return line.map { String(decoding: $0.dropFirst(prefix.count).dropLast(), as: UTF8.self) }
     }
 
     /// The response, marked as stale in the ways of HTTP, Concord and Consul.

@@ -96,9 +96,13 @@ package struct PassedRequest: Sendable {
     package var cacheKey: [UInt8] {
         let waiting: [StaticString] = ["index", "hash", "wait", "after", "timeout", "token", "stale", "cached"]
         let query = parameters.filter { !waiting.contains(where: $0.name.equals) }.map(\.whole)
+        return digest(of: [credentials, [request.path], query, request.headers.all("concord-cluster")])
+    }
+
+    private func digest(of groups: [[ArraySlice<UInt8>]]) -> [UInt8] {
         var writer = ByteWriter()
         writer.write(isConsul)
-        for parts in [credentials, [request.path], query, request.headers.all("concord-cluster")] {
+        for parts in groups {
             writer.write(UInt32(parts.count))
             for part in parts { writer.writeBytes(slice: part) }
         }
@@ -146,6 +150,19 @@ package struct PassedRequest: Sendable {
         // The program may be dead by the time that its registration is restored.
         bare.body = InitialStatuses.removed(from: bare.body, isCheck: subject.check != nil)
         return .changed(.registered(RememberedRegistration(subject: subject, request: bare, isAnonymous: isAnonymous)))
+    }
+
+    /// Is set if the request reports the status of a check.
+    package var report: CallerReport? {
+        guard request.method == .put, isBelow("/v1/agent/check/", "/v1/services/"),
+            let stated = StatedReport(path: request.path, query: request.query, body: request.body, isConsul: isConsul)
+        else { return nil }
+        return CallerReport(stated: stated, request: onward(anonymousToken: nil), isAnonymous: isAnonymous)
+    }
+
+    /// Is equal for all reports of one caller about one check. It holds no secret.
+    package func cacheKey(of report: CallerReport) -> [UInt8] {
+        digest(of: [credentials, [isConsul ? ArraySlice(report.stated.check.utf8) : request.path]])
     }
 
     /// With its retry id, a repetition would only get the first answer again.

@@ -19,12 +19,19 @@ struct Reconciler {
         case restore
         case repair(RestoreRepairs.Repair)
         case deregister(ServiceInstanceKey)
+        case passOn
+        case describe([UInt8])
     }
 
     var checks = AgentChecks()
+    var reported = ReportedChecks()
     var isStale = true
     private var attachment: Attachment?
-    private var view: MachineView?
+    private(set) var view: MachineView?
+    /// That of the remembered registrations.
+    private var address: String?
+    /// The agent does not tell of itself before this time.
+    private var describeAt: UInt64 = 0
     /// Whether the machine has stayed in the lists since the last view, and has only changed its address.
     private var hasOnlyMoved = false
     private var refreshAt: UInt64 = 0
@@ -34,8 +41,8 @@ struct Reconciler {
     /// No call is made before this time, because the last one has failed.
     private var retryAt: UInt64 = 0
 
-    private var files = WantedFiles()
-    private var remembered = RememberedRegistrations()
+    private(set) var files = WantedFiles()
+    private(set) var remembered = RememberedRegistrations()
     private var repairs = RestoreRepairs()
     /// What the cluster has lost while the machine was away.
     private var lost: [RegistrationSubject] = []
@@ -50,6 +57,11 @@ struct Reconciler {
     mutating func adopt(_ saved: [SavedFile]) {
         files.adopt(saved)
         isStale = true
+    }
+
+    mutating func recall(_ memory: AgentMemory, _ settings: AgentCore.Settings) {
+        address = memory.address
+        for registration in memory.registrations(for: settings) { remembered.add(registration) }
     }
 
     /// Another token may have the rights that the last one lacked.
@@ -75,7 +87,9 @@ struct Reconciler {
 
     mutating func advance(_ current: Attachment, _ desk: inout Desk) {
         if current.number != attachment?.number {
-            if let old = attachment?.view.address { remembered.move(from: old, to: current.view.address) }
+            if let old = exchange(&address, with: current.view.address) {
+                remembered.move(from: old, to: current.view.address)
+            }
             if current.view.address != attachment?.view.address { recovering.formUnion(checks.troubles.keys) }
             hasOnlyMoved =
                 current.lease == attachment?.lease && current.view.cluster == attachment?.view.cluster
@@ -84,6 +98,7 @@ struct Reconciler {
             attachment = current
             view = nil
             if case (let id, .report(let reports, _))? = pending { strays[id] = reports.map(\.instance) }
+            reported.sent(isSettled: false)
             pending = nil
             retryAt = 0
             files.needsLoad = true
@@ -116,6 +131,9 @@ struct Reconciler {
             recovering.formUnion(checks.recoveries)
             return report(reports, checked: [], attachment, desk)
         }
+        if let (request, isAnonymous) = reported.takeOwed(now: desk.now) {
+            return (.passOn, forCaller(request, isAnonymous: isAnonymous))
+        }
         if let service = files.takeDue(now: desk.now) {
             let request = MemberRequest(method: .put, target: service.target, body: files.body(of: service))
             return (.register(service), forFile(request, token: service.token))
@@ -145,7 +163,7 @@ struct Reconciler {
         }
         let unchecked = checks.unchecked
         let checked = view.instances.filter { $0.isSilent && !unchecked.contains($0.key) && files.allows($0) }
-        guard !checked.isEmpty else { return nil }
+        guard !checked.isEmpty else { return describe(attachment, desk) }
         return report([], checked: checked.prefix(MachineLimits.reportsMax).map(\.key), attachment, desk)
     }
 
@@ -158,9 +176,15 @@ struct Reconciler {
     private func report(
         _ reports: [MachineReport], checked: [ServiceInstanceKey], _ attachment: Attachment, _ desk: Desk
     ) -> (Purpose, MemberRequest) {
-        let query = "?lease=\(HexadecimalText.text(attachment.lease.rawValue))"
-        let body = MachineReportDocument.body(of: reports, checked: checked)
-        return (.report(reports, checked: checked), desk.request(.post, query: query, body: body))
+        (.report(reports, checked: checked), attachment.request(telling: .results(reports, checked: checked), desk))
+    }
+
+    private func describe(_ attachment: Attachment, _ desk: Desk) -> (Purpose, MemberRequest)? {
+        guard let known = view?.fleet?.condition, describeAt <= desk.now,
+            let condition = AgentCondition(desk.settings, faults: desk.faults + files.faults),
+            case let stored = condition.stored, stored != known
+        else { return nil }
+        return (.describe(stored), attachment.request(telling: .condition(condition), desk))
     }
 
     // MARK: Answers
@@ -212,12 +236,19 @@ struct Reconciler {
             }
             isStale = true
             files.deregistered(key)
+        case .passOn:
+            if response.isTransient { return fail(purpose, response.complaint, &desk) }
+            reported.sent(isSettled: true)
+        case .describe(let condition):
+            if isDone { view?.fleet?.condition = condition }
+            describeAt = desk.now + (isDone ? AgentLimits.retryMilliseconds : AgentLimits.refreshMilliseconds)
         }
     }
 
     /// The call may have taken effect, so the machine is read before it is repeated.
     private mutating func fail(_ purpose: Purpose, _ reason: String, _ desk: inout Desk) {
         if case .register(let service) = purpose { files.owe(service.key, at: 0) }
+        reported.sent(isSettled: false)
         retryAt = desk.now + AgentLimits.retryMilliseconds
         refreshAt = 0
         desk.notify(.cutOff(reason))
@@ -242,6 +273,7 @@ struct Reconciler {
         }
         files.compare(read, &desk)
         checks.adopt(read.instances, commands: files.commands, now: desk.now)
+        reported.adopt(read.instances, now: desk.now)
         if !isStale { recovering.formIntersection(checks.notGood) }
     }
 }

@@ -9,7 +9,7 @@ package enum CallerChange: Sendable {
 }
 
 /// A registration that has succeeded, with its caller's token.
-package struct RememberedRegistration: Sendable {
+package struct RememberedRegistration: Equatable, Sendable {
     let subject: RegistrationSubject
     var request: MemberRequest
     /// Whether it is repeated with the token that anonymous callers have then.
@@ -34,8 +34,8 @@ package struct RememberedRemoval: Sendable {
     let isAnonymous: Bool
 }
 
-/// What the agent registers again when it returns, because the cluster may have removed it meanwhile. It is kept in
-/// memory only, in the order of the registrations.
+/// What the agent registers again when it returns, because the cluster may have removed it meanwhile. They are
+/// in the order in which they were made.
 struct RememberedRegistrations {
     private var all: [RememberedRegistration] = []
 
@@ -44,6 +44,14 @@ struct RememberedRegistrations {
             all[known] = new
         } else if all.reduce(new.bytes, { $0 + $1.bytes }) <= AgentLimits.rememberedBytesMax {
             all.append(new)
+        }
+    }
+
+    /// Those that are kept for the next start. Any other that is missing by then was removed on purpose.
+    var lapsing: [RememberedRegistration] {
+        let ids = Set(all.filter(\.subject.mayLapse).map(\.subject.id))
+        return all.filter { ids.contains($0.subject.id) }.map {
+            RememberedRegistration(subject: $0.subject, request: $0.request, isAnonymous: $0.isAnonymous)
         }
     }
 

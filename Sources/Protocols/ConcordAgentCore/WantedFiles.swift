@@ -2,6 +2,13 @@ import ConcordGateway
 import ConcordModel
 import ConcordServiceFiles
 
+/// What the cluster has made of the service files.
+package struct FilesVerdict: Sendable {
+    /// How often the files had been read when this was true; 0 while it is incomplete.
+    package var readingsCount = 0
+    package var refusals: [String] = []
+}
+
 /// The services that the files want, and what the cluster has yet to learn of them.
 struct WantedFiles {
     var needsLoad = true
@@ -23,6 +30,20 @@ struct WantedFiles {
     private var found: [ServiceInstanceKey: Set<String>] = [:]
     /// The instances of the latest view that no file has any more.
     private var surplus: [ServiceInstanceKey] = []
+
+    /// What is wrong with the files, and why the cluster has refused their services.
+    private var complaints: [String] = []
+    private var refusals: [ServiceInstanceKey: String] = [:]
+    /// The reading that has been loaded, and those of its services about which the cluster has yet to say a word.
+    private var loaded: (readingsCount: Int, unanswered: Set<ServiceInstanceKey>) = (0, [])
+
+    var faults: [String] { complaints + verdict.refusals }
+
+    var verdict: FilesVerdict {
+        FilesVerdict(
+            readingsCount: loaded.unanswered.isEmpty ? loaded.readingsCount : 0,
+            refusals: refusals.isEmpty ? [] : filed.services.compactMap { refusals[$0.key] })
+    }
 
     var commands: [ServiceInstanceKey: [ServiceFile.Command]] { filed.commands }
     var nextDeadline: UInt64 { owed.values.min() ?? .max }
@@ -51,12 +72,16 @@ struct WantedFiles {
 
     private mutating func load(_ saved: [SavedFile], _ view: MachineView, _ desk: inout Desk) {
         needsLoad = false
-        for complaint in filed.load(saved, machine: Array(desk.settings.name.utf8), view: view) {
+        let found = filed.load(saved, machine: Array(desk.settings.name.utf8), view: view)
+        complaints = found.map(\.text)
+        for complaint in found {
             desk.notify(.fileRefused(file: complaint.file, line: complaint.line, reason: complaint.reason))
         }
         desk.notify(.filesRead(servicesCount: filed.services.count))
         wanted = Set(filed.services.map(\.key))
         owed = Dictionary(uniqueKeysWithValues: wanted.map { ($0, 0) })
+        loaded = (readingsCount, wanted)
+        refusals = refusals.filter { wanted.contains($0.key) }
         checkNames = [:]
         accepted = accepted.filter { wanted.contains($0.key) }
         everFiled.formUnion(wanted)
@@ -101,6 +126,9 @@ struct WantedFiles {
     }
 
     mutating func registered(_ service: ServiceFile.Service, as response: ServiceResponse, _ desk: inout Desk) {
+        loaded.unanswered.remove(service.key)
+        refusals[service.key] =
+            response.status < 300 ? nil : "\(service.file), line \(service.line): \(response.explanation)"
         guard response.status >= 300 else { return accepted[service.key] = (service.body, readingsCount) }
         // Consul's API has one status for a lost leader and for a limit, so even these are logged.
         let pause = response.isTransient ? AgentLimits.callMilliseconds : AgentLimits.complaintMilliseconds

@@ -347,7 +347,7 @@ struct Endpoint: Sendable {
         Endpoint(.get, .schedules, .listSchedules, .inState(.locks, .read), [.prefix, .timeout]),
         Endpoint(.get, .machines, .listMachines, .inState(.services, .read), [.consistency, .timeout]),
         Endpoint(.post, .departure, .leave, .inState(.services, .admin), [.timeout]),
-        Endpoint(.get, .machine, .readMachine, .inState(.services, .admin), [.timeout]),
+        Endpoint(.get, .machine, .readMachine, .inState(.services, .admin), [.neighbours, .timeout]),
         Endpoint(.put, .machine, .attach, .inState(.services, .admin), [.attaching, .timeout]),
         Endpoint(.post, .machine, .reportOfMachine, .inState(.services, .admin), [.lease, .timeout]),
         Endpoint(.delete, .machine, .depart, .inState(.services, .admin), [.departure, .lease, .timeout]),

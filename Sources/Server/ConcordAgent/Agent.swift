@@ -11,7 +11,7 @@ internal import ConcordServiceFiles
 internal import ConcordText
 internal import Synchronization
 
-/// The process that stands for one machine. It has no data of its own. See docs/internals/decisions/0055.
+/// The process that stands for one machine. See docs/internals/decisions/0055.
 ///
 /// Its main thread runs an `AgentServer` for the callers and the members. `AgentCore` decides about the machine on another.
 package final class Agent: Sendable {
@@ -21,6 +21,7 @@ package final class Agent: Sendable {
     let tls: TLSContextSource?
     let orders: Mailbox<LinkOrder>
     private let hostRules: Endpoints
+    private let readingsCount = Mutex(0)
     private let tokens = Mutex<(own: String?, lent: String?)>((nil, nil))
 
     /// Runs until SIGTERM. The lease is left to expire, so that a restart changes nothing.
@@ -33,6 +34,7 @@ package final class Agent: Sendable {
             let events = try AgentEvents()
             let agent = try Agent(configuration, waking: events.poller.wakeup)
             try agent.readTokens()
+            try agent.loop.recall()
             try agent.readFiles()
             let server = AgentServer(agent, signals: signals, events)
             try server.start()
@@ -65,15 +67,19 @@ package final class Agent: Sendable {
     /// Notices what changes without a signal.
     func watch(pausingOn pause: Wakeup) -> Never {
         let began = SystemClock.monotonicMilliseconds()
-        var wasLocal = true
+        var (wasLocal, wereUnreadable) = (true, false)
         while true {
             let (standing, now) = (loop.standing, SystemClock.monotonicMilliseconds())
             if standing.datacenter != nil, let isLocal = isLocalAddress(standing.header.address) {
                 if exchange(&wasLocal, with: isLocal), !isLocal { orders.post(.dropConnections) }
                 loop.post(.address(standing.header.address, isLocal: isLocal))
             }
-            do throws(SystemError) { try readTokens() } catch {
+            do throws(SystemError) {
+                try readTokens()
+                if exchange(&wereUnreadable, with: false) { loop.post(.fault(.tokenFiles, nil)) }
+            } catch {
                 loop.warnSparingly("agent_token_unreadable", "\(error)")
+                if !exchange(&wereUnreadable, with: true) { loop.post(.fault(.tokenFiles, "\(error)")) }
             }
             _ = tls?.refreshed()
             let hasTried = standing.datacenter != nil || now > began + AgentLimits.complaintMilliseconds
@@ -102,17 +108,32 @@ package final class Agent: Sendable {
             log.error("agent_token_unusable", [("reason", .text("\(error)"))])
         }
         do throws(SystemError) {
-            return ServiceFolder.examine(try readFiles(), for: configuration).complaints.map(\.text)
+            let (files, count) = try readFiles()
+            return ServiceFolder.examine(files, for: configuration).complaints.map(\.text) + refusals(ofReading: count)
         } catch {
             loop.write(.fileRefused(file: configuration.servicesDirectory ?? "", line: 0, reason: "\(error)"))
             return ["\(error)"]
         }
     }
 
-    @discardableResult private func readFiles() throws(SystemError) -> [SavedFile] {
+    /// Waits until the cluster has been offered each service of the files.
+    private func refusals(ofReading count: Int) -> [String] {
+        let (deadline, pause) = (SystemClock.monotonicMilliseconds() + AgentLimits.reloadMilliseconds, try? Wakeup())
+        while let pause, SystemClock.monotonicMilliseconds() < deadline {
+            if case let verdict = loop.standing.files, verdict.readingsCount >= count { return verdict.refusals }
+            _ = pause.wait(milliseconds: Int32(AgentLimits.timerMilliseconds))
+        }
+        return ["the cluster has yet to take the services; the agent goes on offering them"]
+    }
+
+    /// - Returns: the files, and how often they have been read now.
+    @discardableResult private func readFiles() throws(SystemError) -> ([SavedFile], count: Int) {
         let files = try configuration.servicesDirectory.map(ServiceFolder.read) ?? []
-        loop.post(.files(files))
-        return files
+        return readingsCount.withLock { count in
+            loop.post(.files(files))
+            count += 1
+            return (files, count)
+        }
     }
 
     private func readTokens() throws(SystemError) {

@@ -27,6 +27,9 @@ package struct AgentConfiguration: Sendable {
     package var allowedHosts: [String] = []
     package var zone: DNSZone
     package var servicesDirectory: String?
+    /// Where the agent keeps what it needs after a restart.
+    package var stateDirectory: String?
+    package var build = ""
     package var ttlMilliseconds = MachineLimits.defaultTTLMilliseconds
     /// For how long the last answer to a lookup is repeated.
     package var staleMilliseconds = DNSLimits.staleMilliseconds

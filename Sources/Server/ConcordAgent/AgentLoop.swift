@@ -15,6 +15,7 @@ final class AgentLoop: Sendable {
     private let settings: AgentCore.Settings
     private let link: Mailbox<LinkOrder>
     private let log: Logger
+    private let folder: StateFolder?
     private let inputs: Mailbox<AgentInput>
     private let published: Mutex<AgentStanding>
     private let throttle = Mutex(LogThrottle(intervalMilliseconds: AgentLimits.complaintMilliseconds))
@@ -28,7 +29,11 @@ final class AgentLoop: Sendable {
             identity: MachineIdentity(ofThisMachineCalled: configuration.id),
             ttlMilliseconds: configuration.ttlMilliseconds)
         settings.metadata = configuration.metadata
+        settings.isIDGiven = configuration.id != nil
+        settings.build = configuration.build
+        settings.members = configuration.members.map(\.description)
         self.settings = settings
+        folder = try configuration.stateDirectory.map(StateFolder.init)
         wakeup = try Wakeup()
         inputs = Mailbox(waking: wakeup)
         published = Mutex(AgentCore(settings, seed: 0).standing)
@@ -43,6 +48,23 @@ final class AgentLoop: Sendable {
 
     func post(_ batch: [AgentInput]) { inputs.post(batch) }
 
+    /// Call this before `run`. An agent that cannot use its folder works like one that has none.
+    func recall() throws(SystemError) {
+        guard let folder else { return }
+        do throws(SystemError) {
+            if let memory = try folder.read() { post(.recalled(memory)) }
+        } catch {
+            warnSparingly("agent_state_unusable", "\(error)")
+        }
+        let thread = try Thread.start(name: "state") { [self] in
+            folder.write { reason in
+                if let reason { warnSparingly("agent_state_unusable", reason) }
+                post(.fault(.stateFolder, reason))
+            }
+        }
+        thread.detach()
+    }
+
     /// - Parameter prober: signals `wakeup`.
     func run(_ prober: Prober) -> Never {
         var core = AgentCore(settings, seed: SystemRandom.uint64())
@@ -53,6 +75,7 @@ final class AgentLoop: Sendable {
             let effects = core.endTurn(now: now)
             published.withLock { [standing = core.standing] in $0 = standing }
             if let members = effects.members { link.post(.follow(members.compactMap(MemberURL.init))) }
+            if let memory = effects.memory { folder?.keep(memory) }
             for notice in effects.notices { write(notice) }
             link.post(effects.calls.map(LinkOrder.call))
             for (id, work) in effects.checks { start(work, id, prober) }

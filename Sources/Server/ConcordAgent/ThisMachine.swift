@@ -29,9 +29,20 @@ extension MachineIdentity {
 
 /// Whether one of the machine's interfaces has the address; `nil` if that cannot be told.
 func isLocalAddress(_ host: String) -> Bool? {
-    guard let address = SocketAddress.literal(HostAndPort(host: host, port: 0)) else { return nil }
+    SocketAddress.literal(HostAndPort(host: host, port: 0)).flatMap(isLocal)
+}
+
+/// Whether one of the members runs on this machine; `nil` if that cannot be told. It asks the name server.
+func hostsMember(of members: [MemberURL]) -> Bool? {
+    let found = members.flatMap { member -> [Bool?] in
+        (try? SocketAddress.resolve(HostAndPort(host: member.address.host, port: 0)))?.map(isLocal) ?? [nil]
+    }
+    return found.contains(true) ? true : found.isEmpty || found.contains(nil) ? nil : false
+}
+
+private func isLocal(_ address: SocketAddress) -> Bool? {
     do throws(SystemError) {
-        _ = try DatagramSocket(address, name: host)
+        _ = try DatagramSocket(address, name: "an address of this machine")
         return true
     } catch {
         return error.isAddressUnavailable ? false : nil

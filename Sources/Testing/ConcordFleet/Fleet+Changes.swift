@@ -11,7 +11,7 @@ import ConcordState
 package enum FleetChange: CaseIterable, Sendable {
     case serviceFlips, agentRestarts, reboot, replacement, pause, move, clone, scaleIn, partition
     case tokenRotates, tokenIsReplaced, instanceIsRemoved, forceLeave, outage, lostAnswers, moveAndAbsence
-    case stragglers, reportsGetLost, thinning
+    case stragglers, reportsGetLost, thinning, mostDie, agentStaysDown
 
     /// Lost reports are one of the troubles that the other changes meet by chance. A thinning has many forms.
     static let drawn = allCases.filter { $0 != .reportsGetLost } + [.thinning, .thinning]
@@ -54,6 +54,8 @@ extension Fleet {
         case .clone: try clone(machine)
         case .scaleIn: try scaleIn()
         case .thinning: try thinOut()
+        case .mostDie: try killMost()
+        case .agentStaysDown: try outlastRemoval(withoutAgentOf: machine)
         case .partition: try partition()
         case .stragglers: try healInSteps()
         case .outage: try outage(seenBy: machine)
@@ -114,6 +116,18 @@ extension Fleet {
             throw Violation("app on \(machine.name) has outlived its remove_after")
         }
         try promise(returnPromise) { try machine.resume() }
+    }
+
+    /// The same while only the agent is down. Its program does not notice.
+    private func outlastRemoval(withoutAgentOf machine: FleetMachine) throws {
+        try promise(deathPromise) {
+            machine.killAgent()
+            machine.isAgentMissed = true
+        }
+        try cluster.pass(deathPromise + removeAfter + 1000)
+        let key = ServiceInstanceKey(service: Array("app".utf8), id: Array(machine.name.utf8))
+        guard cluster.state.health(of: key) == nil else { throw Violation("app has outlived its remove_after") }
+        try promise(returnPromise) { try machine.startAgent(isNoticed: false) }
     }
 
     /// The machine keeps its lease, but `remove_after` takes a new instance before the agent could say that it is healthy.
@@ -199,6 +213,27 @@ extension Fleet {
         }
         try cluster.pass(2000)
         copy.powerOff()
+    }
+
+    /// Most machines crash. The others have reached them before, so their word ends the panic, but removes nothing.
+    private func killMost() throws {
+        // An agent reads its neighbours twice in a TTL, and a read and its round take up to a second.
+        let round = ttl / 2 + 1500
+        try cluster.pass(2 * round)
+        let victims = 0..<(4 + Int(cluster.random.below(2)))
+        for position in victims {
+            judge.allow(machines[position].healthy, until: cluster.now + deathPromise + round + 3500)
+            try powerOff(machines[position], as: nil)
+        }
+        try settle()
+        try cluster.pass(removeAfter + 1000)
+        for machine in machines[victims] {
+            let key = ServiceInstanceKey(service: Array("app".utf8), id: Array(machine.name.utf8))
+            guard cluster.state.health(of: key) != nil else {
+                throw Violation("a witness's word has removed an instance")
+            }
+        }
+        for position in victims { try boot(at: position, isSame: true) }
     }
 
     /// Most machines are cut off, so panic keeps their instances listed, also while they return.

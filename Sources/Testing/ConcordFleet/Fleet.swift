@@ -116,6 +116,15 @@ package final class Fleet {
 
     // MARK: The truth
 
+    /// What one machine gets from another. To be cut off means only from the members.
+    func reach(_ probe: Probe) -> ProbeResult {
+        guard let machine = machines.first(where: { $0.address == probe.host && $0.isRunning && !$0.isPaused }) else {
+            return .unanswered(.unreachable, reason: "")
+        }
+        return probe.port != 80 || machine.isWebHealthy
+            ? .answered(.passing, reason: "") : .unanswered(.failing, reason: "")
+    }
+
     private func watch() throws {
         try look()
         cluster.after(100, watch)

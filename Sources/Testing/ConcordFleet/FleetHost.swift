@@ -25,6 +25,8 @@ class FleetHost {
         var files: () -> [SavedFile] = { [] }
         var run: (ProbeID, AgentChecks.Work) throws -> ProbeResult = { _, _ in .void }
         var observe: (AgentEffects) throws -> Void = { _ in }
+        /// Whether the agent has a build, keeps a memory, and knows that no member runs on its machine.
+        var isComplete = false
     }
 
     let name: String
@@ -43,6 +45,7 @@ class FleetHost {
     /// Counts the agent's starts and ends, so that an answer for an earlier process finds nobody.
     private var process = 0
     private var member: Int?
+    private var memory: [UInt8]?
     private var wakeAt = UInt64.max
     private var deferred: [() throws -> Void] = []
     private var turns = (at: UInt64(0), count: 0)
@@ -64,7 +67,12 @@ class FleetHost {
         member = link?.current
         var settings = AgentCore.Settings(name: name, address: nil, identity: identity, ttlMilliseconds: ttl)
         settings.metadata = surroundings.metadata
+        settings.build = surroundings.isComplete ? "simulated" : nil
         core = AgentCore(settings, seed: cluster.random.next())
+        if surroundings.isComplete {
+            if let memory { core?.step(.recalled(try AgentMemory(decoding: memory)), now: cluster.now) }
+            core?.step(.besideMember(false), now: cluster.now)
+        }
         try step(tokens, .files(surroundings.files()))
         watch()
     }
@@ -104,6 +112,7 @@ class FleetHost {
         turns = (now, turns.at / 1000 == now / 1000 ? turns.count + 1 : 1)
         guard turns.count < 150 else { throw Violation("the agent of \(name) does not come to rest") }
         try surroundings.observe(effects)
+        memory = effects.memory?.encoded ?? memory
         if let members = effects.members { link?.follow(members) }
         for call in effects.calls {
             link?.call(call.request, call.terms) { [self] in try step(.answered(call.id, $0)) }

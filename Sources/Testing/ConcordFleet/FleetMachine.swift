@@ -18,6 +18,8 @@ final class FleetMachine: FleetHost {
     /// Whether `web` has been healthy at any time since this boot.
     var hasWebRun = true
     private(set) var isRunning = true
+    /// Whether its agent is down for longer than the TTL.
+    var isAgentMissed = false
     /// The program's session, and whether the program still relies on it.
     var session: (lease: LeaseID, isTrusted: Bool)?
     /// The services that the program has registered.
@@ -32,7 +34,7 @@ final class FleetMachine: FleetHost {
 
     /// What should be listed, if the machine has its name.
     var healthy: [FleetEntry] {
-        guard isRunning, !isPaused else { return [] }
+        guard isRunning, !isPaused, !isAgentMissed else { return [] }
         let others = [("plain", "p\(identity.boot)"), ("app", name), ("tag", "t\(identity.id)@\(name)")]
         return (others + (isWebHealthy ? ofWeb : [])).map { FleetEntry(service: $0.0, id: $0.1, address: address) }
     }
@@ -42,7 +44,8 @@ final class FleetMachine: FleetHost {
 
     // MARK: Power
 
-    func startAgent() throws {
+    /// - Parameter isNoticed: whether the program registers again.
+    func startAgent(isNoticed: Bool = true) throws {
         let files: [JSON] = [
             ["service": "web", "port": 80, "checks": [Self.check(port: 80)]],
             ["service": "plain", "id": "p\(identity.boot)", "port": 81],
@@ -53,13 +56,17 @@ final class FleetMachine: FleetHost {
         }
         surroundings.run = { [unowned self] _, work in
             guard case .probe(let probe) = work else { throw Violation("\(name) runs a command that no file names") }
+            if probe.timeoutMilliseconds == HealthLimits.defaultTimeoutMilliseconds { return fleet.reach(probe) }
             let isUp = (probe.port != 80 || isWebHealthy) && ["127.0.0.1", address].contains(probe.host)
             return .answered(isUp ? .passing : .failing, reason: "")
         }
         surroundings.observe = { [unowned self] effects in
             for notice in effects.notices { fleet.note("\(name) at \(address): \(notice)") }
         }
+        surroundings.isComplete = true
         try launch(ttl: fleet.ttl, in: surroundings)
+        isAgentMissed = false
+        guard isNoticed else { return }
         // Like many a program, this one registers again when it has lost its agent.
         register("app")
         register("tag")

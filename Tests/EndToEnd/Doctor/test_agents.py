@@ -1,4 +1,5 @@
-"""The doctor tells of agents that are locked out."""
+"""The doctor tells of agents that are locked out, or that report faults."""
+import signal
 from pathlib import Path
 
 from advice import curing
@@ -10,9 +11,11 @@ def main() -> None:
     secure = Cluster()
     rights = ["services:admin:/@machines/", "leases:write"]
     secure.add_token("agent", ",".join(rights))
-    Process("agent", [PROGRAMS / "concordd", "agent", "--members", urls(secure.members), "--name", "web", "--ttl", "2s",
-                      "--tls-ca", "pki/ca.crt", "--token-file", "agent.token", "--listen", f"127.0.0.1:{free_port()}",
-                      "--consul-listen", "off", "--dns-listen", "off"])
+    Path("services").mkdir()
+    agent = Process("agent", [
+        PROGRAMS / "concordd", "agent", "--members", urls(secure.members), "--name", "web", "--ttl", "2s", "--tls-ca",
+        "pki/ca.crt", "--token-file", "agent.token", "--listen", f"127.0.0.1:{free_port()}", "--consul-listen", "off",
+        "--dns-listen", "off", "--services", "services"])
     until(lambda: "alive" in secure.type("machines", "list"), "the machine is attached")
     check("The cluster is healthy" in secure.type("doctor"), "a living agent is a finding")
     said = concord("doctor", "--socket", secure.members[0].admin_socket)
@@ -24,3 +27,9 @@ def main() -> None:
         Path("renewed.token").replace("agent.token")
     secure.is_well()
     print("agents that are locked out are named, until they have a token again")
+    Path("services/web.json").write_text("{")
+    agent.signal(signal.SIGHUP)
+    with curing(secure.findings, "agent_faults", "web says: services/web.json, line 1", "reload"):
+        Path("services/web.json").unlink()
+        agent.signal(signal.SIGHUP)
+    print("an agent's refused file is a finding, until it is mended")

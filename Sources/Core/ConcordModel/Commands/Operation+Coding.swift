@@ -81,7 +81,7 @@ extension Operation {
         case 64...72: self = .access(try AccessOperation(kind: kind, decoding: &reader))
         case 80...86: self = .etcd(try EtcdOperation(kind: kind, decoding: &reader))
         case 90...95: self = .consul(try ConsulOperation(kind: kind, decoding: &reader))
-        case 96...98: self = .service(.machine(try MachineOperation(kind: kind, decoding: &reader)))
+        case 96...100: self = .service(.machine(try MachineOperation(kind: kind, decoding: &reader)))
         default: throw .invalid
         }
     }

@@ -22,12 +22,15 @@ package enum CoordinationQuery: Equatable, Sendable {
     case machines
     /// What an agent needs to know of its machine.
     case machine(name: [UInt8])
+    /// The other machines that its agent watches.
+    case neighbours(of: [UInt8])
 }
 
 package enum CoordinationAnswer: Equatable, Sendable {
     case machines([ListedMachine])
     /// The state knows neither the cluster nor the datacenter, so the view lacks them.
     indirect case machine(MachineView?)
+    case neighbours([Neighbour])
     case lease(LeaseView)
     /// The lease has expired or been revoked.
     case leaseExpired

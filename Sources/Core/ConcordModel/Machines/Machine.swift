@@ -85,6 +85,8 @@ package struct StoredMachine: Equatable, Sendable {
     package var changedAt: UInt64
     package var changedWallMilliseconds: UInt64
     package var departure: MachineDeparture?
+    /// What the agent has last told of itself: a JSON object that the state only keeps, or nothing. It needs an identity.
+    package var condition: [UInt8] = []
 
     package init(machine: Machine, lease: LeaseID?, changedAt: UInt64, changedWallMilliseconds: UInt64) {
         self.machine = machine
@@ -166,6 +168,9 @@ extension Right {
     package init(toRunMachine name: [UInt8]) {
         self.init(.services, .admin, Key(Array("/@machines/".utf8) + name.map(\.asciiLowercased)))
     }
+
+    /// A witness learns where other machines are, and speaks about them.
+    package static var toWitness: Right { Right(.services, .admin, Key(Array("/@machines".utf8))) }
 }
 
 extension ByteReader {

@@ -9,6 +9,10 @@ package enum MachineOperation: Equatable, Sendable {
     case report(machine: [UInt8], [MachineReport], Checked? = nil)
     /// - Parameter lease: if set, the operation is refused unless the machine has this lease.
     case depart(machine: [UInt8], MachineDeparture, lease: LeaseID? = nil)
+    /// Stores what the agent with this lease tells of itself.
+    case describe(machine: [UInt8], lease: LeaseID, condition: [UInt8])
+    /// The agent of a machine that is alive cannot reach these others any more, so panic no longer lists their instances.
+    case witness(machine: [UInt8], unreached: [MachineSilence])
 
     /// The silent instances whose checks an agent has run and reported since it got this lease.
     package struct Checked: Equatable, Sendable {
@@ -24,7 +28,7 @@ package enum MachineOperation: Equatable, Sendable {
     package var name: [UInt8] {
         switch self {
         case .attach(let machine, _): machine.name
-        case .report(let name, _, _), .depart(let name, _, _): name
+        case .report(let name, _, _), .depart(let name, _, _), .describe(let name, _, _), .witness(let name, _): name
         }
     }
 
@@ -33,6 +37,7 @@ package enum MachineOperation: Equatable, Sendable {
         case .attach(let machine, _) where machine.identity == nil: MachineLimits.featureLevel
         case .report(_, _, nil): MachineLimits.featureLevel
         case .attach, .report, .depart: MachineLimits.ownersFeatureLevel
+        case .describe, .witness: MachineLimits.witnessesFeatureLevel
         }
     }
 }
@@ -45,6 +50,8 @@ extension MachineOperation {
         case .attach: 96
         case .report: 97
         case .depart: 98
+        case .describe: 99
+        case .witness: 100
         }
     }
 
@@ -77,11 +84,25 @@ extension MachineOperation {
             writer.write(name, limit: MachineLimits.nameBytesMax)
             writer.write(departure.rawValue)
             if let lease { writer.write(lease.rawValue) }
+        case .describe(let name, let lease, let condition):
+            writer.write(UInt16(0))
+            writer.write(name, limit: MachineLimits.nameBytesMax)
+            writer.write(lease.rawValue)
+            writer.write(condition, limit: MachineLimits.conditionBytesMax)
+        case .witness(let name, let unreached):
+            precondition(unreached.count <= MachineLimits.neighboursMax, "too many machines to encode")
+            writer.write(UInt16(0))
+            writer.write(name, limit: MachineLimits.nameBytesMax)
+            writer.write(UInt32(unreached.count))
+            for silence in unreached {
+                writer.write(silence.name, limit: MachineLimits.nameBytesMax)
+                writer.write(silence.since)
+            }
         }
     }
 
     init(kind: UInt8, decoding reader: inout ByteReader) throws(ByteError) {
-        let flags = try Operation.readFlags(&reader, known: kind == 96 ? 3 : 1)
+        let flags = try Operation.readFlags(&reader, known: kind == 96 ? 3 : kind < 99 ? 1 : 0)
         let hasMore = flags & 1 != 0
         switch kind {
         case 96:
@@ -108,6 +129,17 @@ extension MachineOperation {
             let name = try reader.readMachineName()
             guard let departure = MachineDeparture(rawValue: try reader.readUInt8()) else { throw .invalid }
             self = .depart(machine: name, departure, lease: hasMore ? LeaseID(try reader.readUInt64()) : nil)
+        case 99:
+            self = .describe(
+                machine: try reader.readMachineName(), lease: LeaseID(try reader.readUInt64()),
+                condition: try reader.readBytes(limit: MachineLimits.conditionBytesMax))
+        case 100:
+            let name = try reader.readMachineName()
+            var unreached: [MachineSilence] = []
+            for _ in 0..<(try reader.readCount(limit: MachineLimits.neighboursMax, bytesEach: 13)) {
+                unreached.append(MachineSilence(of: try reader.readMachineName(), since: try reader.readUInt64()))
+            }
+            self = .witness(machine: name, unreached: unreached)
         default: throw .invalid
         }
     }

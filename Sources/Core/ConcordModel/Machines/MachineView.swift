@@ -27,6 +27,21 @@ package struct MachineView: Equatable, Sendable {
         }
     }
 
+    /// What the view has from `MachineLimits.witnessesFeatureLevel` on.
+    package struct Fleet: Equatable, Sendable {
+        /// What the agent has last told of itself.
+        package var condition: [UInt8]
+        package var machinesCount: UInt32
+        /// Whether panic may list the instances of some silent machine.
+        package var isInDoubt: Bool
+
+        package init(condition: [UInt8], machinesCount: UInt32, isInDoubt: Bool) {
+            self.condition = condition
+            self.machinesCount = machinesCount
+            self.isInDoubt = isInDoubt
+        }
+    }
+
     package var cluster: UInt128
     package var secret: UInt64
     /// `nil` if the lease has ended.
@@ -39,6 +54,7 @@ package struct MachineView: Equatable, Sendable {
     package var instances: [Instance] = []
     package var identity: MachineIdentity?
     package var departure: MachineDeparture?
+    package var fleet: Fleet?
 
     package init(cluster: UInt128, secret: UInt64, lease: LeaseID?) {
         self.cluster = cluster
@@ -68,6 +84,10 @@ package struct MachineView: Equatable, Sendable {
         writer.write(departure?.rawValue ?? 0)
         writer.write(optional: identity) { $1.encode(into: &$0) }
         for instance in instances { writer.write(instance.isSilent) }
+        guard let fleet else { return writer.bytes }
+        writer.writeBytes(fleet.condition)
+        writer.write(fleet.machinesCount)
+        writer.write(fleet.isInDoubt)
         return writer.bytes
     }
 
@@ -98,5 +118,9 @@ package struct MachineView: Equatable, Sendable {
         guard departure != nil || reason == 0 else { throw .invalid }
         if try reader.readBool() { identity = try MachineIdentity(decoding: &reader) }
         for position in instances.indices { instances[position].isSilent = try reader.readBool() }
+        guard reader.remaining > 0 else { return }
+        fleet = Fleet(
+            condition: try reader.readBytes(limit: MachineLimits.conditionBytesMax),
+            machinesCount: try reader.readUInt32(), isInDoubt: try reader.readBool())
     }
 }

@@ -19,7 +19,11 @@ extension QueryResult {
         case .topic(.topics(let views, _)): 4 * size(of: views) { $0.topic.count }
         case .coordination(.services(let views)): 4 * size(of: views) { $0.name.count }
         case .coordination(.machines(let list)):
-            4 * size(of: list) { $0.stored.machine.name.count + $0.stored.machine.metadata.count }
+            4
+                * size(of: list) {
+                    $0.stored.machine.name.count + $0.stored.machine.metadata.count + $0.stored.condition.count
+                }
+        case .coordination(.neighbours(let list)): size(of: list) { $0.name.count }
         case .coordination(.machine(let view)):
             size(of: view?.instances ?? []) { $0.key.id.count + 256 * $0.checks.count }
         case .coordination(.lease(let view)):

@@ -147,6 +147,7 @@ extension StateMachine {
             missing(Right(.write, service: instance.service), caller)
         case .service(.machine(.attach(let machine, _))):
             missing(Right(toRunMachine: machine.name), caller) ?? missing(Right(.leases, .write), caller)
+        case .service(.machine(.witness)): missing(Right.toWitness, caller)
         case .service(.machine(let operation)): missing(Right(toRunMachine: operation.name), caller)
         case .service(.setDraining(let instance, let lease?, _, _)), .service(.deregister(let instance, let lease?, _)):
             missing(toEnd: Right(.write, service: instance.service), of: lease, caller)
@@ -254,6 +255,7 @@ extension StateMachine {
         case .coordination(.guards(let prefix, _, _)): missing(Right(.read, node: prefix), caller)
         case .coordination(.instances(let service)), .coordination(.serviceChanges(let service, _)):
             missing(Right(.read, service: service), caller)
+        case .coordination(.neighbours): missing(Right.toWitness, caller)
         case .coordination(.machine(let name)): missing(Right(toRunMachine: name), caller)
         case .coordination(.services), .coordination(.registry), .coordination(.machines):
             missing(Right(.services, .read), caller)

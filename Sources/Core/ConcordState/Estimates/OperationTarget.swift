@@ -113,6 +113,8 @@ extension ServiceOperation {
             visit(.node(instance.key, valueBytes: 0))
         case .machine(.report(_, let reports, let checked)):
             for instance in reports.map(\.instance) + (checked?.instances ?? []) { visit(.health(instance.key)) }
+        case .machine(.witness(_, let unreached)):
+            for silence in unreached { visit(.instances(node: silence.name, countMax: .max)) }
         case .machine(let operation):
             visit(.node(Key(ConsulSpace.machine.stored(operation.name.folded)), valueBytes: 0))
             visit(.instances(node: operation.name, countMax: .max))

@@ -30,6 +30,7 @@ extension StateMachine {
         var stored = StoredMachine(
             machine: wanted, lease: nil, changedAt: clock, changedWallMilliseconds: change.wallMilliseconds)
         if let old, arrival == .continued { stored.machine.secret = old.machine.secret }
+        if let old, arrival != .new, wanted.identity != nil { stored.condition = old.condition }
         if let old, let lease = old.lease {
             guard mayTake(old, as: wanted, from: former, arrival) else {
                 throw RefusalError(ServiceRule.machineIsTaken)

@@ -15,7 +15,8 @@ extension StoredMachine {
         guard departure != nil || machine.identity != nil else { return writer.bytes }
         writer.write(departure?.rawValue ?? 0)
         writer.write(optional: machine.identity) { $1.encode(into: &$0) }
-        if !machine.metadata.isEmpty { writer.writeBytes(machine.metadata) }
+        if !machine.metadata.isEmpty || !condition.isEmpty { writer.writeBytes(machine.metadata) }
+        if !condition.isEmpty { writer.writeBytes(condition) }
         return writer.bytes
     }
 
@@ -31,6 +32,7 @@ extension StoredMachine {
         guard (try? reader.readBool()) == true else { return }
         self.machine.identity = try? MachineIdentity(decoding: &reader)
         self.machine.metadata = (try? reader.readBytes(limit: MachineLimits.metadataBytesMax)) ?? []
+        condition = (try? reader.readBytes(limit: MachineLimits.conditionBytesMax)) ?? []
     }
 }
 
@@ -84,6 +86,11 @@ extension StateMachine {
         view.identity = stored.machine.identity
         view.departure = stored.departure
         view.members = members.members.compactMap(\.info?.clientURL)
+        if featureLevel >= MachineLimits.witnessesFeatureLevel {
+            view.fleet = MachineView.Fleet(
+                condition: stored.condition, machinesCount: UInt32(machinesCount),
+                isInDoubt: tree.services.doubtedCount > 0)
+        }
         for key in tree.services.instances(on: name) {
             try budget.spendFromTurn(StateLimits.stepsPerNode + StateLimits.extraStepsPerView)
             guard let name = ServiceInstanceKey(key), let value = self.instance(at: key)?.value else { continue }
@@ -112,6 +119,8 @@ extension StateMachine {
             apply(reports, of: name, wallMilliseconds: command.wallMilliseconds)
             endSilence(of: checked?.instances ?? [], on: name, wallMilliseconds: command.wallMilliseconds)
         case .depart(let name, let departure, let lease): try depart(name, departure, lease: lease, change)
+        case .describe(let name, let lease, let condition): try describe(name, lease: lease, as: condition, change)
+        case .witness(let name, let unreached): try takeWord(of: name, about: unreached, change)
         }
         return outcome(.consulChanged, number: 1)
     }
@@ -126,6 +135,20 @@ extension StateMachine {
         stored.departure = departure
         store(stored, change)
         if !stored.isPresent { silenceInstances(on: name, areGone: true, change) }
+    }
+
+    private mutating func describe(_ name: [UInt8], lease: LeaseID, as condition: [UInt8], _ change: ChangeContext)
+        throws(RefusalError)
+    {
+        guard var stored = machine(named: name), stored.lease == lease, stored.machine.identity != nil else {
+            throw RefusalError(ServiceRule.machineIsSilent)
+        }
+        guard stored.condition != condition else { return }
+        let oldBytes = stored.value.count
+        stored.condition = condition
+        try tree.checkCapacity(
+            nodes: 0, bytesAdded: stored.value.count, bytesRemoved: oldBytes, reserve: .half, settings, change)
+        store(stored, change)
     }
 
     /// No limit refuses this, since the record exists or has been admitted.

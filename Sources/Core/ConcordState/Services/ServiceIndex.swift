@@ -48,6 +48,8 @@ struct ServiceIndex: Sendable {
     private(set) var checksCount = 0
     /// The instances that came through an agent, or whose machine is silent.
     private(set) var machineInstancesCount = 0
+    /// The sum of the tallies' `doubted`.
+    private(set) var doubtedCount = 0
     private(set) var probedChecksCount = 0
     private(set) var ttlChecksCount = 0
     /// The undrained instances, by the raw value of their status.
@@ -119,7 +121,10 @@ struct ServiceIndex: Sendable {
         }
         if summary.isListed(inPanic: false) { tally.listed += step }
         if summary.isListed(inPanic: true) { tally.listedInPanic += step }
-        if summary.isMachineSilent, summary.isListed(inPanic: true) { tally.doubted += step }
+        if summary.isMachineSilent, summary.isListed(inPanic: true) {
+            tally.doubted += step
+            doubtedCount += step
+        }
         guard tally.registered > 0 else { return }
         tallies.insert(tally)
         if tally.mayPanic { endangered.insert(tally) }

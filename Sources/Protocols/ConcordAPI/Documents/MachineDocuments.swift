@@ -1,5 +1,4 @@
 package import ConcordModel
-import ConcordText
 
 /// The response to `GET /v1/machines`.
 package struct MachineListDocument: Codable, Equatable, Sendable {
@@ -14,6 +13,7 @@ package struct MachineListDocument: Codable, Equatable, Sendable {
         package var ttlMilliseconds: UInt64
         package var instances: Int
         package var metadata: [String: String]?
+        package var agent: AgentCondition?
 
         package init(_ listed: ListedMachine) {
             let stored = listed.stored
@@ -24,12 +24,13 @@ package struct MachineListDocument: Codable, Equatable, Sendable {
             sinceMilliseconds = stored.changedWallMilliseconds
             ttlMilliseconds = stored.machine.ttlMilliseconds
             instances = listed.instancesCount
+            agent = AgentCondition(stored)
             guard !stored.machine.metadata.isEmpty else { return }
             metadata = JSONDocument.decodeReply([String: String].self, from: stored.machine.metadata)
         }
 
         private enum CodingKeys: String, CodingKey {
-            case name, address, status, departure, instances, metadata
+            case name, address, status, departure, instances, metadata, agent
             case sinceMilliseconds = "since_ms"
             case ttlMilliseconds = "ttl_ms"
         }
@@ -83,59 +84,5 @@ package struct AttachmentRequest: RequestDocument, Equatable, Sendable {
                     + "\(MachineLimits.metadataBytesMax) bytes as JSON")
         }
         return bytes
-    }
-}
-
-/// An element of the body of `POST /v1/machines/{name}`.
-package struct MachineReportDocument: Codable, Equatable, Sendable {
-    private var service: String
-    private var id: String
-    private var check: String?
-    private var status: String?
-    private var reason: String?
-    private var checked: Bool?
-
-    private init(_ instance: ServiceInstanceKey) {
-        service = String(decoding: instance.service, as: UTF8.self)
-        id = String(decoding: instance.id, as: UTF8.self)
-    }
-
-    /// Returns the body that carries the reports, and the instances that have been checked.
-    package static func body(of reports: [MachineReport], checked: [ServiceInstanceKey]) -> [UInt8] {
-        var entries = (reports.map(\.instance) + checked).map { MachineReportDocument($0) }
-        for (position, entry) in reports.enumerated() {
-            entries[position].check = entry.report.check
-            entries[position].status = entry.report.status.name
-            entries[position].reason = entry.report.reason
-        }
-        for position in reports.count..<entries.count { entries[position].checked = true }
-        return JSONDocument.encode(entries)
-    }
-
-    package static func read(_ body: [UInt8]) throws(Problem) -> ([MachineReport], checked: [ServiceInstanceKey]) {
-        guard (try? StrictJSON.check(body)) != nil, let entries = JSONDocument.decodeReply([Self].self, from: body),
-            entries.count <= MachineLimits.reportsMax
-        else {
-            throw Problem(
-                .invalidRequest,
-                "the body must be an array of up to \(MachineLimits.reportsMax) objects with a service and an id")
-        }
-        var (reports, checked) = ([MachineReport](), [ServiceInstanceKey]())
-        for entry in entries {
-            let instance = ServiceInstanceKey(service: Array(entry.service.utf8), id: Array(entry.id.utf8))
-            guard instance.isWellFormed, instance.key.count <= ModelLimits.keyBytesMax else {
-                throw Problem(.invalidRequest, "a report must name a service and an instance")
-            }
-            if entry.checked == true {
-                checked.append(instance)
-                continue
-            }
-            guard let check = entry.check, CheckDefinition.isName(check),
-                let status = CheckStatus(name: entry.status ?? "")
-            else { throw Problem(.invalidRequest, "a report needs the name of a check and a status") }
-            let report = CheckReport(check: check, status: status, reason: entry.reason ?? "")
-            reports.append(MachineReport(instance, report))
-        }
-        return (reports, checked)
     }
 }

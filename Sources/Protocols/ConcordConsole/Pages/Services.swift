@@ -107,13 +107,15 @@ let servicesJS: StaticString = #"""
 
     // Silent machines come first, because a fleet does not fit on the page.
     function machinesCard(all) {
-      const shown = all.toSorted((a, b) => b.status.localeCompare(a.status)).slice(0, machinesShown);
-      const rows = shown.map(({ name, address: host, status, departure, since_ms: since, instances }) => [
+      const rank = ({ status, agent }) => (status !== 'alive' ? 0 : agent?.faults.length ? 1 : 2);
+      const shown = all.toSorted((a, b) => rank(a) - rank(b)).slice(0, machinesShown);
+      const rows = shown.map(({ name, address: host, status, departure, since_ms: since, instances, agent }) => [
         text(name), badge(departure ?? status, departure ? 'warn' : status === 'alive' ? 'good' : 'bad'),
-        time(since), h('code', host), count(instances),
+        time(since), h('code', host), count(instances), text(agent?.build ?? ''), text(agent?.faults.join('; ') ?? ''),
       ]);
       const rest = all.length > shown.length && h('p', muted(`${count(all.length - shown.length)} more; search by name.`));
-      return card('Machines', table(['Machine', 'Agent', 'Since', 'Address', 'Instances'], rows, ''), rest);
+      const columns = ['Machine', 'Agent', 'Since', 'Address', 'Instances', 'Build', 'Faults'];
+      return card('Machines', table(columns, rows, ''), rest);
     }
 
     export function servicesPage(view) {

@@ -8,6 +8,19 @@ package struct RegistrationSubject: Equatable, Sendable {
     package private(set) var service: [UInt8]?
     package private(set) var id: [UInt8]
     package private(set) var check: String?
+    /// Whether the registration has `remove_after`. It does not tell subjects apart.
+    package private(set) var mayLapse = false
+
+    package static func == (one: Self, other: Self) -> Bool {
+        one.service == other.service && one.id == other.id && one.check == other.check
+    }
+
+    package init(service: [UInt8]?, id: [UInt8], check: String?, mayLapse: Bool) {
+        self.service = service
+        self.id = id
+        self.check = check
+        self.mayLapse = mayLapse
+    }
 
     package init?(path: ArraySlice<UInt8>, body: [UInt8], isConsul: Bool, on machine: MachineHeader) {
         guard isConsul else {
@@ -16,6 +29,7 @@ package struct RegistrationSubject: Equatable, Sendable {
             else { return nil }
             service = Array(names[2])
             id = Array(names[3])
+            mayLapse = (try? JSONDocument.decodeRequest(RegistrationRequest.self, from: body))?.removeAfter != nil
             return
         }
         let reader = RegistrationReader(machine)
@@ -27,6 +41,7 @@ package struct RegistrationSubject: Equatable, Sendable {
         service = registration.instance?.name.service
         id = serviceID.asInstanceID(on: registration.node)
         check = isCheck ? registration.checks.first?.name : nil
+        mayLapse = registration.removeAfterMilliseconds != nil
     }
 }
 

@@ -80,6 +80,8 @@ package final class AuditRecord: Sendable {
             return reports.map { "\($0.instance.key.text) \($0.report.check) \($0.report.status.name)" }
                 + (checked?.instances ?? []).map { "\($0.key.text) checked" }
         case .service(.machine(.depart(_, let departure, _))): return [departure.name]
+        case .service(.machine(.witness(_, let unreached))):
+            return unreached.map { "\(String(decoding: $0.name, as: UTF8.self)) unreached" }
         case .access(.initialize(let id, _, let start)): return ["\(start) \(String(decoding: id, as: UTF8.self))"]
         case .access(.setRole(let role)): return role.rights.map(\.text)
         case .access(.createToken(_, .certificate(let name), let settings)):

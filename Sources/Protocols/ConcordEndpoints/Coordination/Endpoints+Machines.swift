@@ -24,8 +24,11 @@ extension Endpoints {
     // MARK: Agents
 
     func readMachine(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
-        .submit(
-            .read(.coordination(.machine(name: try machineName(of: request))), .linearizable, minimum: .zero),
+        let (name, asksNeighbours) = (try machineName(of: request), parameters.flags.contains(.neighbours))
+        return .submit(
+            .read(
+                .coordination(asksNeighbours ? .neighbours(of: name) : .machine(name: name)), .linearizable,
+                minimum: .zero),
             timeoutMilliseconds: parameters.timeoutMilliseconds,
             PendingReply(.coordination(.machine(datacenter: settings.datacenter, attachedAt: nil)), .root, request))
     }
@@ -66,11 +69,18 @@ extension Endpoints {
     func reportOfMachine(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
         let name = try machineName(of: request)
         try EndpointLimits.check(documentOf: request, bytesMax: EndpointLimits.reportsBytesMax)
-        let (reports, instances) = try MachineReportDocument.read(request.body)
-        let checked =
-            parameters.owner == .unspecified && instances.isEmpty
-            ? nil : MachineOperation.Checked(instances, under: try machineLease(parameters))
-        return submit(.report(machine: name, reports, checked), .changedMachine(name: name), request, parameters)
+        let operation: MachineOperation
+        switch try MachineReportDocument.read(request.body) {
+        case .results(let reports, let instances):
+            let checked =
+                parameters.owner == .unspecified && instances.isEmpty
+                ? nil : MachineOperation.Checked(instances, under: try machineLease(parameters))
+            operation = .report(machine: name, reports, checked)
+        case .condition(let condition):
+            operation = .describe(machine: name, lease: try machineLease(parameters), condition: condition.stored)
+        case .unreached(let silences): operation = .witness(machine: name, unreached: silences)
+        }
+        return submit(operation, .changedMachine(name: name), request, parameters)
     }
 
     func depart(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {

@@ -184,6 +184,7 @@ extension ReplyWriter {
             write(200, MachineListDocument(machines, revision: revision.rawValue), into: &writer)
         case (.machine(let view), .machine(let datacenter, let attachedAt)):
             write(view, in: datacenter, at: attachedAt ?? revision, into: &writer)
+        case (.neighbours(let neighbours), .machine): write(binary: neighbours.encoded, into: &writer)
         default: writeMismatch(into: &writer)
         }
     }
@@ -196,9 +197,13 @@ extension ReplyWriter {
         view.datacenter = datacenter
         var response = self
         response.revision = revision
-        response.begin(200, into: &writer)
+        response.write(binary: view.encoded, into: &writer)
+    }
+
+    private func write(binary body: [UInt8], into writer: inout ByteWriter) {
+        begin(200, into: &writer)
         writer.writeHeader("Content-Type", "application/octet-stream")
-        response.finish(view.encoded, into: &writer)
+        finish(body, into: &writer)
     }
 }
 

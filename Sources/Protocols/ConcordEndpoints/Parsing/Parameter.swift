@@ -38,7 +38,7 @@ enum Parameter: UInt8, CaseIterable, Sendable {
     case changes
     case time
     case acls
-    case address, ttlMilliseconds, id, boot, departure
+    case address, ttlMilliseconds, id, boot, departure, neighbours
     // This name is reserved.
     case kind
 
@@ -88,6 +88,7 @@ enum Parameter: UInt8, CaseIterable, Sendable {
         case .id: "id"
         case .boot: "boot"
         case .departure: "as"
+        case .neighbours: "neighbours"
         }
     }
 }
@@ -140,6 +141,7 @@ struct ParameterSet: OptionSet, Sendable {
     static let time = ParameterSet(.time)
     static let acls = ParameterSet(.acls)
     static let departure = ParameterSet(.departure)
+    static let neighbours = ParameterSet(.neighbours)
 
     /// The parameters accepted when reading a node or listing its children.
     static let reading: ParameterSet = [

@@ -1,6 +1,5 @@
 import ConcordModel
 package import ConcordReplica
-package import ConcordState
 
 /// What is wrong with the connections between this member and a peer.
 package struct PeerTrouble: Hashable, Sendable {
@@ -134,19 +133,5 @@ extension MemberFault {
             "cannot_restart", .warning, subject: name,
             "\(name) could not start again with its present files: \(reason).",
             advice: "Correct that before it stops. The member looks again every second.")
-    }
-
-    /// A few machines of a large fleet are always down. If half of them are, the cause is probably a common one.
-    /// This decodes every machine, so it should run beside the event loop.
-    package static func silentMachines(in state: StateMachine) -> MemberFault? {
-        let present = state.machines.filter { $0.departure == nil }
-        let count = present.count { $0.lease == nil }
-        guard count > 0 else { return nil }
-        return MemberFault(
-            "machines_silent", 2 * count >= present.count ? .warning : .notice, subject: "",
-            "The agents of \(count) of \(present.count) machines are silent, and have neither stopped nor left.",
-            advice:
-                "'concord machines list' names them. Their logs say whether the cluster refuses their token or cannot "
-                + "be reached. Use 'concord machines leave NAME' for one that is gone.")
     }
 }

@@ -17,6 +17,7 @@ final class AgentDNS {
     private let events: AgentEvents
     private let socket: DatagramSocket
     private var waitingCount = 0
+    private var refusedToken: String?
 
     init(at address: HostAndPort, _ requests: CallerRequests) throws(SystemError) {
         socket = try DatagramSocket(CallerPorts.literal(address), name: "\(address)")
@@ -47,6 +48,7 @@ final class AgentDNS {
         case .lookUp(let label):
             lookUp(AddressQuery(label: label), mayWait: mayWait) { [self, zone] found in
                 guard let (response, isStale) = found else { return respond(DNSResponse(.serverFailure, to: query)) }
+                if !isStale { noteRefusal(response.status == 403 ? response.explanation : nil) }
                 guard response.status == 200 else {
                     if response.status == 403 {
                         agent.loop.warnSparingly(
@@ -63,6 +65,14 @@ final class AgentDNS {
                 respond(zone.answer(query, from: service, seed: SystemRandom.uint64()))
             }
         }
+    }
+
+    /// An agent without a token for DNS may be meant to serve none.
+    private func noteRefusal(_ reason: String?) {
+        guard let token = requests.anonymousToken(), reason != nil || refusedToken != nil else { return }
+        guard exchange(&refusedToken, with: reason == nil ? nil : token) != refusedToken else { return }
+        agent.loop.post(
+            .fault(.anonymousToken, reason.map { "DNS is refused to the token of --anonymous-token-file: \($0)" }))
     }
 
     private func lookUp(_ query: AddressQuery, mayWait: Bool, then finish: @escaping (AgentLookup.Answer?) -> Void) {

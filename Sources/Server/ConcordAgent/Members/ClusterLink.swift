@@ -1,4 +1,5 @@
 internal import ConcordAgentCore
+internal import ConcordBytes
 internal import ConcordGateway
 internal import ConcordHTTP
 internal import ConcordLinux
@@ -50,6 +51,8 @@ final class ClusterLink {
     private var cluster = AnsweringCluster()
     /// The member that the core knows to be the current one.
     private var announced: MemberURL
+    /// The members for which the core has been told, or soon will be, whether one runs on this machine.
+    private var located: [MemberURL]?
 
     init(_ members: [MemberURL], tls: TLSContextSource?, _ loop: AgentLoop, _ events: AgentEvents) {
         configured = members
@@ -71,8 +74,28 @@ final class ClusterLink {
             let usable = named.filter { url in configured.contains { $0.usesTLS == url.usesTLS } }
             roster.follow(usable)
             (configured + usable).forEach(wires.prepare)
+            locate(named)
+            checkGiven(against: named)
         case .dropConnections: wires.drop { _ in true }
         }
+    }
+
+    private func locate(_ members: [MemberURL]) {
+        guard exchange(&located, with: members) != members else { return }
+        let finish = { [self] (isBeside: Bool?) in
+            guard located == members else { return }
+            if isBeside == nil { located = nil }
+            loop.post(.besideMember(isBeside))
+        }
+        do { try events.offload("resolve", { hostsMember(of: members) }, then: finish) } catch { finish(nil) }
+    }
+
+    /// A URL that no member has may still be that of a proxy, to which the agent returns whenever it works.
+    private func checkGiven(against named: [MemberURL]) {
+        guard loop.isAttached else { return }
+        let areGone = !configured.contains(roster.current) && !configured.contains(where: named.contains)
+        let text = "none of --members is a member, or leads to one; give it the present ones"
+        loop.post(.fault(.givenMembers, areGone ? text : nil))
     }
 
     /// Passes inputs to the core, and tells it if the member has changed.

@@ -44,6 +44,8 @@ final class Lookups {
         }
     }
 
+    func record(_ response: ServiceResponse, for key: [UInt8]) { cache.record(response, for: key, now: now) }
+
     func forget() { cache.removeAll() }
 
     func last(for key: [UInt8]) -> AgentLookup.Answer? { cache.staleAnswer(for: key, now: now) }

@@ -1,3 +1,4 @@
+internal import ConcordAgentCore
 internal import ConcordBytes
 internal import ConcordDrivers
 internal import ConcordLinux
@@ -39,6 +40,11 @@ final class MemberSocket: MemberWire {
     private var token: UInt64 = 0
     private var interest = Interest.writable
     private var untried: ArraySlice<SocketAddress> = []
+    /// Runs when an address has given no connection, with the number of such addresses so far.
+    var onFailedAddress: ((Int) -> Void)?
+    private var failedCount = 0
+    /// Set while the system connects to an address that is not the last.
+    private var impatience: AgentEvents.TimerID?
 
     init(to member: MemberURL, tls: TLSContext?, _ events: AgentEvents) {
         self.member = member
@@ -94,6 +100,10 @@ final class MemberSocket: MemberWire {
             let opened = try StreamSocket.connect(to: address)
             token = try events.watch(opened.number, for: .writable) { [self] in handle($0) }
             socket = consume opened
+            guard !untried.isEmpty else { return }
+            impatience = events.after(AgentLimits.addressMilliseconds) { [self] in
+                tryNextAddress(after: "no address of \(member.address) answers")
+            }
         } catch {
             tryNextAddress(afterFailure: error)
         }
@@ -121,6 +131,7 @@ final class MemberSocket: MemberWire {
                 try socket?.continueTLS(scratch: events.scratch)
             } else {
                 if let error = socket?.connectionResult() { return tryNextAddress(afterFailure: error) }
+                impatience.take().map(events.cancel)
                 // Otherwise a watch or a write would wait for minutes on a member whose machine has vanished.
                 try socket?.setKeepAlive(
                     idleSeconds: 10, intervalSeconds: 2, probesMax: 3, userTimeoutMilliseconds: 16_000)
@@ -154,6 +165,11 @@ final class MemberSocket: MemberWire {
     }
 
     private func closeSocket() {
+        if let timer = impatience.take() {
+            events.cancel(timer)
+            failedCount += 1
+            onFailedAddress?(failedCount)
+        }
         guard let number = socket?.number else { return }
         events.forget(number, token: token)
         socket = nil

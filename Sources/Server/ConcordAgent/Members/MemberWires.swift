@@ -20,6 +20,8 @@ final class MemberWires {
     private let tls: TLSContextSource?
     private let names = HostLookups()
     private var resolving: [HostAndPort: [MemberSocket]] = [:]
+    /// The position of the address with which each name's connections begin.
+    private var firstAddresses: [HostAndPort: Int] = [:]
     private var spares: [(socket: MemberSocket, since: UInt64)] = []
     private var multiplexes: [MemberURL: MemberMultiplex] = [:]
     /// The connections that have a request to themselves.
@@ -89,11 +91,17 @@ final class MemberWires {
     }
 
     private func resolve(_ target: HostAndPort) {
+        let first = firstAddresses[target, default: 0]
         let finish = { [self] (addresses: Addresses) in
-            for socket in resolving.removeValue(forKey: target) ?? [] { socket.connect(to: addresses) }
+            for socket in resolving.removeValue(forKey: target) ?? [] {
+                socket.onFailedAddress = { [unowned self] in firstAddresses[target] = first + $0 }
+                socket.connect(to: addresses)
+            }
         }
         let work: @Sendable () -> Addresses = { [names] in
-            Addresses { () throws(SystemError) in try names.resolve(target, timeout: AgentLimits.connectMilliseconds) }
+            Addresses { () throws(SystemError) in
+                try names.resolve(target, first: first, timeout: AgentLimits.connectMilliseconds)
+            }
         }
         do { try events.offload("resolve", work, then: finish) } catch { finish(.failure(error)) }
     }

@@ -63,6 +63,12 @@ extension LogDump {
             }
             if let checked { writeNumber("checked", UInt64(checked.instances.count), into: &writer) }
         case .depart(_, let departure, _): begin("machine_" + departure.name)
+        case .describe(_, _, let condition):
+            begin("machine_described")
+            writeText("agent", condition, into: &writer)
+        case .witness(_, let unreached):
+            begin("machine_witness")
+            writeList("unreached", unreached, into: &writer) { $1.writeJSONStringLossy($0.name) }
         }
     }
 

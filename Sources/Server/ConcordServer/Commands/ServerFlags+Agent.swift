@@ -59,6 +59,9 @@ extension ServerFlags {
     private static let agentServices = OptionalFlag(
         "services", environment: "CONCORD_AGENT_SERVICES", .path("DIR"),
         help: "a folder of JSON or HCL files with this machine's services, in Concord's form or in Consul's")
+    private static let agentState = OptionalFlag(
+        "state", environment: "CONCORD_AGENT_STATE", .path("DIR"),
+        help: "where it remembers the members and its programs' registrations; by default $STATE_DIRECTORY")
     private static let agentListen = Flag(
         "listen", environment: "CONCORD_AGENT_LISTEN", optionalPort, default: "127.0.0.1:7400",
         help: "address for Concord's own API, or off")
@@ -95,14 +98,15 @@ extension ServerFlags {
         "agent", summary: "Stands for this machine: runs its checks, and serves its programs on loopback.",
         discussion: """
             The agent holds one lease for the machine. When that ends, the services that were registered through the \
-            agent are unlisted, and Consul's sessions on the machine end. It keeps no data, and a restart within --ttl \
+            agent are unlisted, and Consul's sessions on the machine end. A restart within --ttl \
             changes nothing. SIGHUP reads the service files again, and SIGUSR1 makes the machine leave.
             """,
         flags: [
             configurationFile, agentCheckOnly,
             agentMembers, agentName, agentID, agentAddress, agentMetadata, agentToken, anonymousToken,
             agentAuthorities, agentCertificate, agentKey,
-            agentServices, agentListen, agentConsulListen, agentDNSListen, agentDomain, allowRemote, agentTTL,
+            agentServices, agentState, agentListen, agentConsulListen, agentDNSListen, agentDomain, allowRemote,
+            agentTTL,
             agentStale,
             agentOtherHosts, agentAllowedHosts, logLevel,
         ],
@@ -147,6 +151,9 @@ extension ServerFlags {
         configuration.tokenFile = arguments[agentToken]
         configuration.anonymousTokenFile = arguments[anonymousToken]
         configuration.servicesDirectory = arguments[agentServices]
+        configuration.stateDirectory =
+            arguments[agentState] ?? ProcessEnvironment.variables(prefix: "STATE_DIRECTORY").first?.value
+        configuration.build = ServerConfiguration.build
         configuration.listen = arguments[agentListen]
         configuration.consulListen = arguments[agentConsulListen]
         configuration.dnsListen = arguments[agentDNSListen]

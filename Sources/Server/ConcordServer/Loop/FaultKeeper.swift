@@ -20,7 +20,7 @@ final class FaultKeeper {
     private var hungRounds = 0
     private var unreadyRounds = 0
     private var present: [MemberFault] = []
-    private var silentMachines: MemberFault?
+    private var machineFaults: [MemberFault] = []
     private var isCountingMachines = false
     /// When each finding that still holds is logged again.
     private var repeats: [[String?]: UInt64] = [:]
@@ -51,7 +51,7 @@ final class FaultKeeper {
         }
         faults += logged + peerTroubles.map { MemberFault($0, at: name) }
         faults += MemberFault.shortages(of: gateway, namesTokens: false)
-        if gateway.member.isHealthy, let silentMachines { faults.append(silentMachines) }
+        if gateway.member.isHealthy { faults += machineFaults }
         present = faults
         report(to: member)
 
@@ -72,12 +72,12 @@ final class FaultKeeper {
     }
 
     private func countMachines(in state: StateMachine, _ gateway: Gateway) {
-        guard !isCountingMachines, state.machinesCount > 0 || silentMachines != nil else { return }
+        guard !isCountingMachines, state.machinesCount > 0 || !machineFaults.isEmpty else { return }
         isCountingMachines = true
         gateway.offload(
-            { MemberFault.silentMachines(in: state) },
+            { MemberFault.ofMachines(in: state) },
             then: { [self] in
-                silentMachines = $0
+                machineFaults = $0
                 isCountingMachines = false
             })
     }

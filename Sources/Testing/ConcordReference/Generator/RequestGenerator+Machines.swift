@@ -27,14 +27,21 @@ extension RequestGenerator {
             request.add("from", maybe(35, pick(addresses)))
             let metadata: JSON = ["rack": maybe(80, pick(["1", "é \"2\""]))]
             if chance(30) { request.document = ["metadata": maybe(90, metadata)] }
-        case 6, 7: request.method = "GET"
+        case 6, 7:
+            request.method = "GET"
+            request.add("neighbours", maybe(25, "true"))
         case 8, 9:
             request.method = "POST"
             request.add("lease", maybe(70, held))
             let instance: JSON = ["service": "web", "id": "i"]
             let finding: JSON = ["check": "c", "status": "failing", "reason": maybe(50, "full")]
             let entry = instance + (request["lease"] != nil && chance(50) ? ["checked": true] : finding)
-            request.value = "\(JSON.array([entry]))".bytes
+            let faults: [JSON] = chance(50) ? [] : [.string("a \"file\"")]
+            let agent: JSON = [
+                "build": "1", "faults": JSON.array(faults), "members": JSON.array([.string("http://a:1")]),
+            ]
+            let other: JSON = request["lease"] != nil && chance(70) ? ["agent": agent] : ["unreached": "n", "since": 7]
+            request.value = "\(JSON.array([chance(60) ? other : entry]))".bytes
         case 10, 11:
             request.method = "DELETE"
             request.add("as", pick(["stopped", "stopped", "left"]))
@@ -53,6 +60,9 @@ extension RequestGenerator {
 }
 
 extension APIRequest {
+    /// The first element of an agent's report.
+    var agentReport: JSON? { method == "POST" && isOfAgent ? JSON(parsing: value[...])?.elements.first : nil }
+
     /// Whether it is one of the requests that agents make about their own machines.
     var isOfAgent: Bool { template == "/v1/machines/{name}" }
 }

@@ -15,6 +15,7 @@ struct ModelMachine: Equatable {
     var lease: Int?
     var since: Int
     var departure: String?
+    var agent: JSON?
 }
 
 extension ClusterModel {
@@ -25,13 +26,26 @@ extension ClusterModel {
         }
         let (key, lease) = (name.lowercased(), request["lease"]?.lease)
         switch request.route {
+        case "GET /v1/machines/{name}" where request["neighbours"] != nil: return ModelReply(200, .bytes([0, 0, 0, 0]))
         case "GET /v1/machines/{name}":
             guard let machine = machines[key] else { throw .problem("not_found") }
-            return ModelReply(200, machine.view)
+            return ModelReply(200, machine.view(among: featureLevel >= 7 ? machines.count : nil))
         case "PUT /v1/machines/{name}":
             try attach(request)
             // The view is read after the write, and may show later ones.
             return ModelReply(200, .unchecked)
+        case "POST /v1/machines/{name}" where request.agentReport?["unreached"] != nil:
+            guard featureLevel >= 7 else { throw .problem("conflict", ["retryable": true]) }
+            guard let witness = machines[key], witness.lease != nil, witness.departure != "left" else {
+                throw .problem("conflict")
+            }
+        case "POST /v1/machines/{name}" where request.agentReport?["agent"] != nil:
+            guard featureLevel >= 7 else { throw .problem("conflict", ["retryable": true]) }
+            guard var machine = machines[key], machine.lease == lease, machine.identity != nil else {
+                throw .problem("conflict")
+            }
+            machine.agent = request.agentReport?["agent"]
+            store(machine)
         case "POST /v1/machines/{name}":
             guard lease == nil || lease == machines[key]?.lease else { throw .problem("conflict") }
         default:
@@ -51,6 +65,11 @@ extension ClusterModel {
             identity: request["id"]?.lease.map { ModelMachine.Identity(id: $0, boot: request["boot"]?.lease ?? 0) },
             metadata: metadata?.members.isEmpty == false ? metadata : nil, since: wallMilliseconds)
         let (owner, known) = (caller(of: request)?.id, machines[new.name.lowercased()])
+        if let old = known, let before = old.identity, let now = new.identity,
+            before.id == now.id || before.boot == now.boot && old.lease != nil && old.address == new.address
+        {
+            new.agent = old.agent
+        }
         if let old = known, let lease = old.lease {
             let (former, hasSameAddress) = (request["from"], old.address == new.address)
             var hasKeptRunning = hasSameAddress || old.address == former
@@ -96,12 +115,13 @@ extension ModelMachine {
     fileprivate var entry: JSON {
         [
             "name": name, "address": address, "status": lease == nil ? "silent" : "alive", "departure": departure,
-            "since_ms": since, "ttl_ms": ttlMilliseconds, "instances": 0, "metadata": metadata,
+            "since_ms": since, "ttl_ms": ttlMilliseconds, "instances": 0, "metadata": metadata, "agent": agent,
         ]
     }
 
     /// See docs/formats.md.
-    fileprivate var view: ModelReply.Body {
+    /// - Parameter count: the number of machines, from feature level 7 on.
+    fileprivate func view(among count: Int?) -> ModelReply.Body {
         func bytes(_ number: Int, _ count: Int) -> [UInt8] {
             (0..<count).map { UInt8(truncatingIfNeeded: number >> (8 * $0)) }
         }
@@ -110,6 +130,10 @@ extension ModelMachine {
         var tail = bytes(0, 4) + bytes(departure == nil ? 0 : departure == "stopped" ? 1 : 2, 1)
         tail += bytes(identity == nil ? 0 : 1, 1)
         if let identity { tail += bytes(identity.id, 8) + bytes(identity.boot, 8) }
+        if let count {
+            let condition = agent.map { "\($0)".bytes } ?? []
+            tail += bytes(condition.count, 4) + condition + bytes(count, 4) + [0]
+        }
         return .view(head: head, tail: tail)
     }
 }

@@ -75,6 +75,8 @@ extension ClusterModel {
             if request.method == "DELETE" { return may("locks", "admin", path) }
             return may("locks", "write", path) && allows(caller, toUse: request.claimingLease)
         case "machines" where request.names.isEmpty: return may("services", "read")
+        case "machines" where request["neighbours"] != nil || request.agentReport?["unreached"] != nil:
+            return may("services", "admin", "/@machines")
         case "machines":
             return may("services", "admin", "/@machines" + path.lowercased())
                 && (request.method != "PUT" || may("leases", "write"))

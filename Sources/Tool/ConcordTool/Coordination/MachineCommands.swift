@@ -35,15 +35,19 @@ extension Tool {
         }
         var table = TextTable([
             ("NAME", .left), ("ADDRESS", .left), ("STATE", .left), ("SINCE", .left), ("INSTANCES", .right),
+            ("BUILD", .left),
         ])
         for machine in list.machines {
             table.append(
                 [
                     machine.name, machine.address, machine.departure ?? machine.status,
-                    Tool.time(machine.sinceMilliseconds), "\(machine.instances)",
+                    Tool.time(machine.sinceMilliseconds), "\(machine.instances)", machine.agent?.build ?? "-",
                 ].map(Tool.sanitized))
         }
         console.write([UInt8](table.text(console.style).utf8))
+        for machine in list.machines {
+            for fault in machine.agent?.faults ?? [] { console.print(Tool.sanitized("\(machine.name): \(fault)")) }
+        }
         return .success
     }
 }

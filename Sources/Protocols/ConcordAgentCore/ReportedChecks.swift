@@ -1,0 +1,112 @@
+import ConcordAPI
+import ConcordConsul
+import ConcordHTTP
+import ConcordModel
+import ConcordServiceFiles
+
+/// A program's report about one of its checks.
+package struct CallerReport: Sendable {
+    let stated: StatedReport
+    /// It has the caller's token.
+    let request: MemberRequest
+    let isAnonymous: Bool
+}
+
+/// Follows the checks that programs report, so that the agent can time them in an outage and tell the members afterwards.
+struct ReportedChecks {
+    struct Name: Hashable, Sendable {
+        let instance: ServiceInstanceKey
+        let check: String
+
+        func isMeant(by report: StatedReport) -> Bool {
+            check == report.check && report.instance ?? instance == instance
+        }
+    }
+
+    private struct Check {
+        var ttlMilliseconds: UInt64?
+        var status: CheckStatus
+        /// When the status was last known to hold.
+        var confirmedAt: UInt64
+        /// The latest report through the agent, unless the cluster has shown another since.
+        var report: CallerReport?
+        var reason = ""
+        /// Whether the members have yet to learn of the status.
+        var isOwed = false
+
+        func hasExpired(now: UInt64) -> Bool { ttlMilliseconds.map { now >= confirmedAt + $0 } ?? false }
+    }
+
+    private var checks: [Name: Check] = [:]
+    private(set) var names: [Name] = []
+    /// The check whose report is on its way, and could overtake a newer one.
+    private var sending: Name?
+
+    mutating func adopt(_ instances: [MachineView.Instance], now: UInt64) {
+        let earlier = checks
+        (checks, names) = ([:], [])
+        for instance in instances {
+            for stated in instance.checks {
+                guard case .reported(let ttl) = stated.definition.source else { continue }
+                let name = Name(instance: instance.key, check: stated.definition.name)
+                let status = stated.status ?? stated.definition.initialStatus
+                var check = Check(status: status, confirmedAt: now)
+                if let known = earlier[name], known.report != nil {
+                    let isRecent = now < known.confirmedAt + AgentLimits.callMilliseconds
+                    if known.isOwed || isRecent || known.status == status && !known.hasExpired(now: now) {
+                        check = known
+                    }
+                }
+                check.ttlMilliseconds = ttl
+                checks[name] = check
+                names.append(name)
+            }
+        }
+    }
+
+    mutating func note(_ report: CallerReport, isDelivered: Bool, now: UInt64) {
+        guard let name = names.first(where: { $0.isMeant(by: report.stated) }) else { return }
+        checks[name] = Check(
+            ttlMilliseconds: checks[name]?.ttlMilliseconds, status: report.stated.status, confirmedAt: now,
+            report: report, reason: report.stated.reason, isOwed: !isDelivered || sending == name)
+    }
+
+    /// Call this while the members are out of reach. They would give each check a full TTL afterwards.
+    mutating func expire(now: UInt64) {
+        for (name, check) in checks where check.report != nil && check.status.isGood && check.hasExpired(now: now) {
+            checks[name]?.status = .failing
+            checks[name]?.reason = HealthCheck.expiredReason
+            checks[name]?.isOwed = true
+        }
+    }
+
+    func troubles(now: UInt64) -> [(ServiceInstanceKey, CheckStatus)] {
+        checks.compactMap { name, check in
+            let status = check.hasExpired(now: now) ? .failing : check.status
+            return status == .passing || check.report == nil && check.ttlMilliseconds == nil
+                ? nil : (name.instance, status)
+        }
+    }
+
+    /// Returns a request with the token of the check's last report.
+    mutating func takeOwed(now: UInt64) -> (request: MemberRequest, isAnonymous: Bool)? {
+        guard let name = names.first(where: { checks[$0]?.isOwed == true }), let check = checks[name],
+            let report = check.report
+        else { return nil }
+        checks[name]?.isOwed = false
+        sending = name
+        let body =
+            check.status.isGood && check.hasExpired(now: now)
+            ? ReportRequest(status: CheckStatus.failing.name, reason: HealthCheck.expiredReason)
+            : ReportRequest(status: check.status.name, reason: check.reason)
+        var request = MemberRequest(
+            method: .put, target: name.instance.path + "/checks/\(name.check)".utf8, body: JSONDocument.encode(body))
+        request.add(credentialsOf: report.request)
+        return (request, report.isAnonymous)
+    }
+
+    /// - Parameter isSettled: false if the report must be sent again.
+    mutating func sent(isSettled: Bool) {
+        if let name = sending.take(), !isSettled { checks[name]?.isOwed = true }
+    }
+}

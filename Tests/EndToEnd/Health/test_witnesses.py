@@ -1,0 +1,48 @@
+"""Most machines die, or are only cut off from the members. The agents have their defaults."""
+import contextlib
+import time
+from collections.abc import Iterator, Sequence
+
+from launcher import Member, check, equal, run
+from machines import NATIVE, Machine, cut_off, secure_cluster
+from support import Service, becomes, stays
+
+# Agents read their neighbours every 5 s.
+ACQUAINTANCE_SECONDS = 8
+
+
+@contextlib.contextmanager
+def without_members(machines: Sequence[Machine], members: Sequence[Member]) -> Iterator[None]:
+    def change(verb: str) -> None:
+        for machine in machines:
+            for member in members:
+                run("ip", "rule", verb, "from", machine.host, "to", member.host, "blackhole")
+
+    change("add")
+    yield
+    change("del")
+
+
+def main() -> None:
+    members = secure_cluster()
+    web = Service(members[0])
+    machines = [Machine(f"m{number}", 10 + number, members).start() for number in range(3)]
+    for machine in machines:
+        machine.serve(8000, "0.0.0.0")
+        body = {"lease": "none", "address": machine.host, "port": 8000, "remove_after": "2s",
+                "checks": [{"name": "up", "tcp": "127.0.0.1:8000", "interval": "1s"}]}
+        equal(machine.ask("PUT", f"{NATIVE}/v1/services/web/{machine.name}", body).status, 201, "a registration")
+    becomes(web.listed, ["m0", "m1", "m2"], "the list")
+    time.sleep(ACQUAINTANCE_SECONDS)
+
+    with without_members(machines[1:], members):
+        stays(web.listed, ["m0", "m1", "m2"], "the list while two machines are cut off from the members", 24)
+        check(web.instances()["m1"].get("panic"), "the machines have not fallen silent")
+    becomes(lambda: set(web.statuses().values()), {"passing"}, "the statuses after their return")
+    print("machines that a witness still reaches stay listed")
+
+    with cut_off(machines[1:]):
+        taken = becomes(web.listed, ["m0"], "the list after the death of two machines", 40)
+        stays(lambda: list(web.statuses()), ["m0", "m1", "m2"], "the registered instances", 4)
+    becomes(web.listed, ["m0", "m1", "m2"], "the list after their return")
+    print(f"two of three machines died, and the third had them unlisted after {taken:.0f} s")

@@ -33,3 +33,7 @@ def main() -> None:
         Path("services/web.json").unlink()
         agent.signal(signal.SIGHUP)
     print("an agent's refused file is a finding, until it is mended")
+    secure.type("token", "rotate", "renewed", "--out", "rotated.token")
+    with curing(secure.findings, "old_secret_used", "127.0.0.1", "new secret"):
+        Path("rotated.token").replace("agent.token")
+    print("an agent that has yet to follow a rotation is a finding")

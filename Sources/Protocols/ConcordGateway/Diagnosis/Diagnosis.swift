@@ -23,10 +23,14 @@ package struct Diagnosis {
         self.wallMilliseconds = wallMilliseconds
         self.namesTokens = namesTokens
         // These come first, because only here may they name a token.
-        let shortages = gateway.map { MemberFault.shortages(of: $0, namesTokens: namesTokens) } ?? []
+        let naming =
+            gateway.map {
+                MemberFault.shortages(of: $0, namesTokens: namesTokens)
+                    + MemberFault.oldSecrets(at: $0, namesTokens: namesTokens)
+            } ?? []
         checkConsensus(changedAt: replica.accessGate.lastLoggedChange ?? state.lastChangeWallMilliseconds)
         for member in members { check(member) }
-        checkReports(ownFaults: shortages + replica.ownFaults)
+        checkReports(ownFaults: naming + replica.ownFaults)
         checkLinks()
         checkClocks()
         checkElections(lostLeadersCount: replica.lostLeadersCount)
@@ -250,6 +254,9 @@ package enum DiagnosisLimits {
     static let lostLeadersMin = 4
     /// A pool counts as short for this long after a refusal.
     static let shortageMilliseconds: UInt64 = 10_000
+    /// The use of an old secret is shown for this long after its connection's first request with it, or while that lasts.
+    static let oldSecretMilliseconds: UInt64 = 600_000
+    static let oldSecretUsersMax = 256
     /// The findings of one kind.
     static let subjectsMax = 10
     /// A disk needs this beside twice the state and its history, for the log until the next snapshot.

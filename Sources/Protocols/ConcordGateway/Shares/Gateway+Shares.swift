@@ -64,11 +64,12 @@ extension Gateway {
 
     @inline(never) private func reattribute(_ channel: Channel, to caller: Principal, asEtcd: Bool) {
         let share = channel.share
+        let identity = member.access.identify(caller, asEtcd: asEtcd, &callers)
+        if let token = identity?.token { oldSecrets.note(caller, of: token, on: channel, now: now) }
         // A token could otherwise shed its watches with one anonymous call.
         guard let old = share.user, !channel.origin.isAdmin, !(old.isToken && share.isWaiting) else { return }
         share.caller = caller
         share.accessVersion = member.access.version
-        let identity = member.access.identify(caller, asEtcd: asEtcd, &callers)
         let name = identity?.token.map { PoolUser.Name.token($0.id) } ?? .address(channel.origin.address)
         if name != old.name { pools.move(share, to: name) }
         share.user?.isAdministrator = identity.map { $0.hasToken && $0.allows(.auth, .admin, .root) } ?? false

@@ -51,6 +51,7 @@ final class FaultKeeper {
         }
         faults += logged + peerTroubles.map { MemberFault($0, at: name) }
         faults += MemberFault.shortages(of: gateway, namesTokens: false)
+        faults += MemberFault.oldSecrets(at: gateway, namesTokens: false)
         if gateway.member.isHealthy { faults += machineFaults }
         present = faults
         report(to: member)

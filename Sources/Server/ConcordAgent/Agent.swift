@@ -88,11 +88,10 @@ package final class Agent: Sendable {
         }
     }
 
-    /// systemd copies a credential only when it starts the unit, so a new token needs a new start.
+    /// systemd copies a credential only when it starts the unit. In a unit that gets no later versions, a new token needs a
+    /// new start.
     private func restartIfTokenIsCopy() {
-        guard let folder = ProcessEnvironment.variables(prefix: "CREDENTIALS_DIRECTORY").first?.value,
-            configuration.tokenFile?.hasPrefix(folder + "/") == true
-        else { return }
+        guard let file = configuration.tokenFile, TokenFile(file).isFrozen else { return }
         log.error("agent_token_refused", [("reason", .text("exiting, so that systemd copies the token files again"))])
         log.flush(milliseconds: 500)
         ProcessEnvironment.exitNow(code: ServerExit.configuration.rawValue)
@@ -137,8 +136,8 @@ package final class Agent: Sendable {
     }
 
     private func readTokens() throws(SystemError) {
-        let own = try configuration.tokenFile.map(TokenText.token(atPath:))
-        let lent = try configuration.anonymousTokenFile.map(TokenText.token(atPath:))
+        let own = try configuration.tokenFile.map(TokenFile.init)?.read()
+        let lent = try configuration.anonymousTokenFile.map(TokenFile.init)?.read()
         tokens.withLock { known in
             guard known != (own, lent) else { return }
             known = (own, lent)

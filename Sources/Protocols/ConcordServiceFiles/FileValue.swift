@@ -1,5 +1,6 @@
 import ConcordAPI
 import ConcordBytes
+import ConcordConsul
 import ConcordText
 
 /// Why a file cannot be used.
@@ -96,11 +97,11 @@ struct FileValue: Sendable {
         return FileFault(line: words.lazy.compactMap { self[FileValue.key($0)]?.line }.first ?? line, reason: reason)
     }
 
-    /// A request may have other members, but a file must not, because a typo would drop a check.
-    func refuseMembers(beyond known: Set<String>, of what: String) throws(FileFault) {
-        guard isObject else { throw FileFault(line: line, reason: "\(what) must be an object") }
-        guard let unknown = members.first(where: { !known.contains(FileValue.key($0.name)) }) else { return }
-        throw FileFault(line: unknown.value.line, reason: "\(unknown.name.quoted) is unknown in \(what)")
+    /// Unlike in a request, an unknown member is refused even if it is empty.
+    func refuseMembers(beyond known: KnownMembers) throws(FileFault) {
+        guard isObject else { throw FileFault(line: line, reason: "\(known.subject) must be an object") }
+        guard let unknown = members.first(where: { !known.contains($0.name) }) else { return }
+        throw FileFault(line: unknown.value.line, reason: "\(unknown.name.quoted) is unknown in \(known.subject)")
     }
 
     // MARK: JSON

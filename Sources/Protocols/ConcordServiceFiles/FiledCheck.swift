@@ -11,18 +11,10 @@ struct FiledCheck: Sendable {
     private let definition: CheckDefinition
     private var program: ServiceFile.Command?
 
-    private static let members = Set(
-        """
-        ID CheckID Name Notes ServiceID Token Status Args ScriptArgs Script HTTP Header Method Body DisableRedirects \
-        OutputMaxSize TCP TCPUseTLS UDP Interval DockerContainerID Shell GRPC GRPCUseTLS TLSServerName TLSSkipVerify \
-        AliasNode AliasService Timeout TTL H2PING H2PingUseTLS OSService SuccessBeforePassing FailuresBeforeWarning \
-        FailuresBeforeCritical DeregisterCriticalServiceAfter Namespace Partition
-        """.split(separator: " ").map(FileValue.key))
-
     var line: Int { value.line }
 
     init(_ given: FileValue, defaultID: String, on machine: MachineHeader) throws(FileFault) {
-        try given.refuseMembers(beyond: FiledCheck.members, of: "a check")
+        try given.refuseMembers(beyond: .check)
         id = try given.text(of: "checkid", "id") ?? defaultID
         value = given.joined.without("id", "checkid", "serviceid", "token")
         let holder = FileValue(
@@ -38,7 +30,7 @@ struct FiledCheck: Sendable {
     }
 
     init(separate given: FileValue, on machine: MachineHeader) throws(FileFault) {
-        try given.refuseMembers(beyond: FiledCheck.members, of: "a check")
+        try given.refuseMembers(beyond: .check)
         guard let id = try given.text(of: "id", "checkid", "name") else {
             throw FileFault(line: given.line, reason: "a check outside a service needs an id or a name")
         }

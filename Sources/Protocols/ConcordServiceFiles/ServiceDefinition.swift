@@ -16,12 +16,6 @@ struct ServiceDefinition: Sendable {
     private var nativeChecks: [FileValue] = []
     private var nativeCommands: [ServiceFile.Command] = []
 
-    private static let consulMembers = Set(
-        """
-        ID Name Tags Address TaggedAddresses Meta Port Ports SocketPath Check Checks Token Weights EnableTagOverride \
-        Kind Proxy Connect Namespace Partition Locality
-        """.split(separator: " ").map(FileValue.key))
-
     var line: Int { value.line }
 
     /// A service with the same one would replace this. Consul's ids are unique across the services of a node.
@@ -41,7 +35,7 @@ struct ServiceDefinition: Sendable {
             for check in given.all("checks") { try add(native: check) }
         } else {
             try ServiceDefinition.refuseMesh(in: given)
-            try given.refuseMembers(beyond: ServiceDefinition.consulMembers, of: "a service")
+            try given.refuseMembers(beyond: .service)
             value = ServiceDefinition.withWeights(given.without("check", "checks", "token").joined)
             do { key = try AgentService(value.json, on: machine).key } catch { throw given.fault(error.detail) }
             id = try given.text(of: "id", "name") ?? ""

@@ -53,7 +53,7 @@ ALLOWED = [
     ("No agent undoes a `catalog/register` or `catalog/deregister` of its own node.", None),
     ("The maintenance of a node is that of each of its services.", None),
     ("A check's output is stored only when its status changes.", None),
-    ("Unknown fields in a body are ignored. Consul refuses most of them.", None),
+    ("Unknown fields are ignored if they are empty or outside a registration. Consul refuses most of them.", None),
     ("`cached` and `near` are ignored.", None),
     ("`catalog/services` applies its filter, as later releases of Consul do. This one ignores it.", None),
     ("Filters with `matches` are refused, as are node-wide checks and the other features that are left out.", None),

@@ -49,6 +49,7 @@ struct CheckReader {
             throw .unsupported("\(kind.0) checks")
         }
         try refuseLeftOutOptions()
+        try fields.refuseMembers(beyond: .check)
         let (ttl, interval) = (try fields.milliseconds("TTL"), try fields.milliseconds("Interval"))
         let source: CheckDefinition.Source
         if ["Args", "ScriptArgs", "Script"].contains(where: fields.isSet) {

@@ -40,6 +40,7 @@ struct RegistrationReader: Sendable {
         guard !service.name.isEmpty else { throw ConsulReply(400, "Missing service name") }
         var registration = emptyRegistration
         try service.add(to: &registration, nodeAddress: Array(address.utf8), byAgent: true)
+        try fields.refuseMembers(beyond: .service)
         for check in try checks(of: fields) { try check.addAgentCheck(to: &registration, self) }
         // Without an agent, nothing else would notice that the machine has died.
         let host = service.address.isEmpty ? address : service.address.text
@@ -84,8 +85,12 @@ struct RegistrationReader: Sendable {
         _ = try (fields.stringMap("TaggedAddresses"), fields.stringMap("NodeMeta"))
         let service = try Fields(fields["Service"], named: "Service")
         _ = try (ServiceReader(service, nameMember: "Service"), service.flag("EnableTagOverride"))
-        for check in try fields.list("Checks") + [fields["Check"]] {
-            _ = try Fields(check, named: "a check").first("Node", "CheckID", "Name", "Status", "Notes", "ServiceID")
+        try fields.refuseMembers(beyond: .catalogNode)
+        try service.refuseMembers(beyond: .catalogService)
+        for json in try fields.list("Checks") + [fields["Check"]] {
+            let check = try Fields(json, named: "a check")
+            _ = try check.first("Node", "CheckID", "Name", "Status", "Notes", "ServiceID")
+            try check.refuseMembers(beyond: .catalogCheck)
         }
         return fields
     }

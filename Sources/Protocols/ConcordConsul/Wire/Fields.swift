@@ -1,19 +1,21 @@
 import ConcordAPI
 import ConcordBytes
 
-/// The members of a request's object, read as Consul does: names ignore case and underscores, `null` stands for the
-/// default, and unknown members are ignored.
+/// The members of a request's object, read as Consul does: names ignore case and underscores, and `null` stands
+/// for the default.
 struct Fields: Sendable {
     private var members: [[UInt8]: GoJSON] = [:]
+    private let given: GoJSON.Members
 
     init(body: GoJSON) throws(ConsulReply) { try self.init(body) }
 
     init(_ json: GoJSON, named name: String = "the body") throws(ConsulReply) {
         guard case .object(let all) = json.isNull ? [:] : json else { throw Fields.mismatch(name, "an object") }
+        given = all
         for member in all { members[Fields.key(member.name)] = member.value }
     }
 
-    private static func key(_ name: String) -> [UInt8] {
+    static func key(_ name: String) -> [UInt8] {
         name.utf8.filter { $0 != UInt8(ascii: "_") }.map(\.asciiLowercased)
     }
 
@@ -31,11 +33,11 @@ struct Fields: Sendable {
 
     var isEmpty: Bool { members.values.allSatisfy(\.isDefault) }
 
-    /// - Parameter known: names with spaces between them.
-    static func refuseMembers(of json: GoJSON, beyond known: String) throws(ConsulReply) {
-        let keys = Set(known.split(separator: " ").map { key(String($0)) })
-        guard let unknown = json.members.first(where: { !keys.contains(key($0.name)) }) else { return }
-        throw ConsulReply(400, "\(Array(unknown.name.utf8).quoted) is unknown here")
+    /// An unknown member that has its default value passes, since clients send those of every release.
+    func refuseMembers(beyond known: KnownMembers) throws(ConsulReply) {
+        guard let unknown = given.first(where: { !$0.value.isDefault && !known.contains($0.name) }) else { return }
+        throw ConsulReply(
+            400, "Request decode failed: \(Array(unknown.name.utf8).quoted) is unknown in \(known.subject)")
     }
 
     func refuseOtherScopes() throws(ConsulReply) {

@@ -81,6 +81,7 @@ extension ConsulScenario {
         400|400|decode failed|"Tags":"x"
         400|400|decode failed|"EnableTagOverride":1
         400|400|Invalid Weights|"Weights":{"Warning":1}
+        400|400|"HealthCheck" is unknown|"HealthCheck":{"TCP":"h:1","Interval":"1s"}
         400|400|control characters|"ID":"a\tb"
         """#)
 
@@ -95,6 +96,7 @@ extension ConsulScenario {
         TTL must be > 0|"Notes":"x"
         Status for checks|"TTL":"1h","Status":"fine"
         decode failed|"TTL":true
+        "Stats" is unknown|"TTL":"1h","Stats":"passing"
         with a body|"HTTP":"http://h","Body":"x"
         other methods|"HTTP":"http://h","Method":"POST"
         Invalid check: tcp|"TCP":"h","Interval":"1s"
@@ -109,6 +111,8 @@ extension ConsulScenario {
     private static let badNodes = rows(
         #"""
         500|Bad node ID|"ID":"7"
+        400|"HealthCheck" is unknown|"HealthCheck":{"Name":"c"}
+        400|"State" is unknown|"Check":{"Name":"c","ServiceID":"a","State":"passing"}
         500|Must provide service name|"Service":{}
         500|Must provide check ID|"Check":{}
         500|does not match|"Check":{"Name":"c","Node":"other"}

@@ -102,7 +102,7 @@ extension ConsulScenario {
     func spelled(_ document: Document) -> String {
         guard chance(20) else { return document.consulJSON }
         let members = (document.members ?? []).map { $0.prefix(2).lowercased() + pick("", "_") + $0.dropFirst(2) }
-        return Document(members: members + [#""Unknown": [null, {}]"#]).consulJSON
+        return Document(members: members + [#""Unknown": {"a": [], "b": null}"#]).consulJSON
     }
 
     func expect(_ answer: Answer, on link: Link) throws {

@@ -39,7 +39,7 @@ extension ConsulScenario {
             (0..<count).map(element).joined(separator: ",")
         }
         func nested(_ count: Int, _ open: String, _ close: String) -> String {
-            #""X":"# + String(repeating: open, count: count) + "1" + String(repeating: close, count: count)
+            #""Locality":"# + String(repeating: open, count: count) + "1" + String(repeating: close, count: count)
         }
         var limits: [(phrase: String, fields: (Int) -> String)] = [
             ("Meta", { #""Meta":{\#(list(64 + $0) { "\"k\($0)\":null" })}"# }),

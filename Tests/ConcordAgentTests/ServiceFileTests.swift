@@ -164,6 +164,12 @@ private struct Folder {
         #expect(folder.filed.services.isEmpty && folder.complaints.isEmpty && folder.filed.isComplete)
     }
 
+    @Test(arguments: ["name", "service"])
+    func `lists of one name in HCL are joined, in both forms`(member: String) {
+        let text = #"service { \#(member) = "a", tags = ["x"], port = 1, tags = ["y", "z"], tags = [] }"#
+        #expect(Folder(["a.hcl": text]).bodies.first?.contains(#""tags":["x","y","z"]"#) == true)
+    }
+
     @Test func `a weight that is left out is 1`() {
         let body = Folder(["a.hcl": #"service { name = "a", weights { passing = 5 } }"#]).bodies.first
         #expect(body?.contains(#""Warning":1"#) == true)

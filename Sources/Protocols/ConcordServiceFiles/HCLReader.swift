@@ -23,10 +23,19 @@ struct HCLReader {
 
     private mutating func body(depth: Int) throws(FileFault) -> [FileValue.Member] {
         var members: [FileValue.Member] = []
+        var lists: [String: (position: Int, elements: [FileValue])] = [:]
         while let next = try peek(), next != "}" {
-            members.append(try member(depth: depth))
+            let (name, value) = try member(depth: depth)
             if try peek() == "," { rest.removeFirst() }
+            // Lists of one name are joined. Those of blocks keep their places among the other blocks.
+            if case .list(let elements) = value.content, !elements.contains(where: \.isObject) {
+                let isRepeated = lists[name] != nil
+                lists[name, default: (members.count, [])].elements += elements
+                if isRepeated { continue }
+            }
+            members.append((name, value))
         }
+        for (position, elements) in lists.values { members[position].value.content = .list(elements) }
         return members
     }
 

@@ -85,29 +85,14 @@ import Testing
         #expect(try await ids(1, balancer).count == 1, "failed instances are used as a last resort")
     }
 
-    @Test func `the last known instances are used when the list becomes empty`() async throws {
+    @Test func `the last instance is not called once it has left the list`() async throws {
         let latch = Latch()
         let (balancer, transport) = try balancer([BalancerTests.instance("a")], latch: latch)
         #expect(try await ids(1, balancer) == ["a"])
         latch.open()
         await eventually { transport.sent.count == 3 }
-        #expect(try await ids(2, balancer) == ["a", "a"])
-    }
-
-    @Test func `of the last known instances, a draining one is kept and a failing one is not`() async throws {
-        let known = [BalancerTests.instance("drains"), BalancerTests.instance("fails")]
-        var hidden = known
-        hidden[0].draining = true
-        hidden[1].status = "failing"
-        let lists = [known, [], hidden]
-        let transport = ScriptedTransport { _, index in
-            if index >= lists.count { await Latch().wait() }
-            return .success(BalancerTests.reply(lists[min(index, 2)], revision: 5 + UInt64(index)))
-        }
-        let balancer = try client(transport, waitsPass: false).balancer(for: "web", by: .roundRobin)
-        _ = try? await ids(1, balancer)
-        await eventually { transport.sent.count > lists.count }
-        #expect(try await ids(2, balancer) == ["drains", "drains"])
+        let error = await #expect(throws: ConcordError.self) { try await balancer.withInstance { $0.id } }
+        #expect(error?.code == .notFound)
     }
 
     @Test func `a balancer throws closed after a shutdown`() async throws {

@@ -71,7 +71,7 @@ class Nginx:
         until(lambda: fetch(self.url), "nginx serves the page")
 
     def servers(self) -> list[str]:
-        return sorted(re.findall(r"server (\S+):\d+ ", self.upstream.read_text())) if self.upstream.exists() else []
+        return sorted(re.findall(r"server (\S+):\d+ w", self.upstream.read_text())) if self.upstream.exists() else []
 
 
 class HAProxy:

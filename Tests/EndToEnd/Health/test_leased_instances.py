@@ -6,9 +6,9 @@ import signal
 import time
 
 from consumers import Nginx, Prometheus
-from launcher import Process, check, equal, start_all, until, urls
+from launcher import Process, check, equal, run, start_all, until, urls
 from packages import needs
-from support import Service, becomes, founders, stays, web_server
+from support import Service, becomes, founders, web_server
 
 KEPT, KILLED, LATE = "127.0.0.2", "127.0.0.3", "127.0.0.4"
 PORT = 7480
@@ -44,13 +44,12 @@ def main() -> None:
     until(nginx.tried_again.exists, "a reload that failed is tried again, without another change", 10)
     print("nginx learns of a new instance from another member, although the first reload fails")
 
-    kept.kill()
-    late.kill()
-    becomes(web.listed, [], "the list", 2 * TTL)
-    time.sleep(1)
-    # Either lease may have expired last.
-    stays(lambda: bool(nginx.servers()), True, "whether nginx has servers while the list is empty", 1)
-    print("nginx keeps the last servers when the list becomes empty")
+    for address in (KEPT, LATE):
+        run("concord", "--endpoints", urls(members[1:]), "service", "drain", "web", address)
+    becomes(nginx.servers, [], "the servers of nginx when all instances drain", 20)
+    becomes(lambda: run("curl", "-s", "-o", "/dev/null", "-w", "%{http_code}", nginx.url), "502", "nginx's status", 20)
+    check(kept.is_running() and late.is_running(), "the drained instances still run")
+    print("nginx calls no instance once the last one drains")
 
 
 def kill_under_load(instance: Process, web: Service, nginx: Nginx, prometheus: Prometheus) -> None:

@@ -40,16 +40,14 @@ final class InstanceTable: Sendable {
         set { state.withLock { $0.isStale = newValue } }
     }
 
-    /// Replaces the instance list. An empty list leaves the known instances in place.
+    /// Replaces the instance list.
     func update(_ list: [ServiceInstance]) {
         let waiters = state.withLock { state in
-            if !list.isEmpty {
-                let known = Dictionary(state.entries.map { ($0.instance.id, $0) }) { first, _ in first }
-                state.entries = list.map { instance in
-                    var entry = known[instance.id] ?? Entry(instance: instance)
-                    entry.instance = instance
-                    return entry
-                }
+            let known = Dictionary(state.entries.map { ($0.instance.id, $0) }) { first, _ in first }
+            state.entries = list.map { instance in
+                var entry = known[instance.id] ?? Entry(instance: instance)
+                entry.instance = instance
+                return entry
             }
             state.isReady = true
             state.isStale = false
@@ -57,10 +55,6 @@ final class InstanceTable: Sendable {
             return state.waiters.sorted { $0.key < $1.key }.map(\.value)
         }
         for waiter in waiters { waiter.resume(returning: .success(())) }
-    }
-
-    func remove(_ ids: Set<String>) {
-        state.withLock { $0.entries.removeAll { ids.contains($0.instance.id) } }
     }
 
     /// Fails the tasks that are waiting for the first instance list.

@@ -1,11 +1,9 @@
-import ConcordAPI
 import Synchronization
 
 /// A client-side load balancer that selects an instance of a service for each call.
 ///
-/// It keeps using the last known instances if the cluster is unreachable or the list becomes empty, because instances
-/// that are partitioned from the cluster may still be able to serve calls. It does drop those whose health checks have
-/// failed.
+/// It keeps using the last known instances while the cluster is unreachable. It never calls one that the cluster has
+/// unlisted, even if that was the last.
 public final class ServiceBalancer: Sendable {
     private let service: String
     private let executor: RequestExecutor
@@ -21,7 +19,7 @@ public final class ServiceBalancer: Sendable {
         self.executor = executor
         self.table = table
         // The task is detached so that it does not inherit the creator's lease scope, which may end first.
-        follower = Task.detached { await ServiceBalancer.follow(service, instances, table, executor) }
+        follower = Task.detached { await ServiceBalancer.follow(instances, table, executor) }
     }
 
     deinit {
@@ -64,17 +62,12 @@ public final class ServiceBalancer: Sendable {
     }
 
     private static func follow(
-        _ service: String, _ instances: ConcordSequence<[ServiceInstance]>, _ table: InstanceTable,
+        _ instances: ConcordSequence<[ServiceInstance]>, _ table: InstanceTable,
         _ executor: RequestExecutor
     ) async {
         while !Task.isCancelled {
             do throws(ConcordError) {
-                for try await list in instances.onStale({ table.isStale = $0 }) {
-                    table.update(list)
-                    guard list.isEmpty, table.hasOther(than: []) else { continue }
-                    let hidden = try await executor.allInstances(of: service).instances.map(ServiceRegistration.init)
-                    table.remove(Set(hidden.filter { !$0.isListed && !$0.status.isGood }.map(\.instance.id)))
-                }
+                for try await list in instances.onStale({ table.isStale = $0 }) { table.update(list) }
             } catch {
                 table.fail(error)
                 if error.code == .closed { return }

@@ -6,6 +6,7 @@ import contextlib
 import http.server
 import socket
 import threading
+import time
 import urllib.request
 
 import concord
@@ -100,6 +101,16 @@ def test_the_policies_follow_weights_loads_and_zones(concord_cluster, instance):
     assert picks(same_zone="near") == {"b": 8}
     web = concord_cluster.client.balancer("web", tag="equal")
     assert web.with_instance(lambda busy: {web.with_instance(lambda it: it.id) for _ in range(3)}) == {"c"}
+
+
+def test_the_last_instance_is_not_called_once_it_drains(concord_cluster):
+    client = concord_cluster.client
+    with client.register("last", "127.0.0.1", 1, drain=0, wait_for_port=False) as one, client.balancer("last") as last:
+        assert last.with_instance(lambda it: it.port) == 1
+        one.drain()
+        with pytest.raises(concord.NotFound):
+            for _ in range(3000):
+                last.with_instance(lambda _: time.sleep(0.01))
 
 
 def test_the_members_probe_an_instance(concord_cluster):

@@ -41,7 +41,7 @@ def reserve(cluster: Cluster, hog: Tenant, other: Tenant) -> None:
                                   hog.headers) for key in range(200))
         refused = next(reply for reply in replies if reply.status >= 300)
     for reply in (refused, hog.member.ask("POST", "/v3/lease/grant", {"TTL": 60}, hog.headers),
-                  hog.ask_consul("/v1/session/create", "{}")):
+                  hog.ask_consul("/v1/session/create", '{"TTL":"60s"}')):
         check("the token hog has used up its share of reserve_bytes" in str(reply.body), f"the refusal: {reply.body}")
     cluster.type("lock", "/other/job", "--", "true", token="other")
     cluster.type("lock", "/other/job", "--once-per", "1h", "--", "true", token="other")

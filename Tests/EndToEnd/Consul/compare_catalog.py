@@ -67,6 +67,9 @@ class Catalog:
             return self.last_registration
         body = self.service()
         body["Name"] = self.name(body)
+        # The allow-list cannot rule out a name, so the members would add a check of its port.
+        if body.get("Address") == "host.example":
+            body["Port"] = 0
         if (old := self.state[SERVICES].get(body.get("ID"))) and dice.chance(0.6):
             body |= {"Name": old["Service"], "Tags": old["Tags"]}
         checks = [self.ttl_check() | present(CheckID=dice.maybe(0.3, check), Name=dice.maybe(0.3, "is alive"))

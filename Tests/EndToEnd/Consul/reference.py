@@ -17,7 +17,8 @@ def start_concord() -> list[int]:
     """Starts three members, and returns the ports of their Consul API."""
     members = cluster([Member(name) for name in "abc"])
     for member in members:
-        member.flags += ["--consul-listen", f"{LOOPBACK}:{api_port(member)}"]
+        # The allow-list covers no service. Without one, services and sessions would need a TTL.
+        member.flags += ["--consul-listen", f"{LOOPBACK}:{api_port(member)}", "--probe-allow", f"{LOOPBACK}:1"]
     return [api_port(member) for member in start_all(members)]
 
 

@@ -220,8 +220,10 @@ class DNS(Connection):
 
 
 def port_flags(member: Member, dns_port: int) -> Sequence[str]:
+    """The allow-list covers no service. Without one, Consul's services and sessions would need a TTL."""
     return ["--etcd", "--zookeeper-listen", f"{LOOPBACK}:{member.zookeeper_port}", "--zookeeper-session-max", "10m",
-            "--consul-listen", f"{LOOPBACK}:{member.port + 3}", "--dns-listen", f"{LOOPBACK}:{dns_port}"]
+            "--consul-listen", f"{LOOPBACK}:{member.port + 3}", "--dns-listen", f"{LOOPBACK}:{dns_port}",
+            "--probe-allow", f"{LOOPBACK}:1"]
 
 
 def connect(protocol: str, member: Member, dns_port: int, token: str, seconds: float) -> Connection:

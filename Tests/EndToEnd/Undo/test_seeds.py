@@ -23,7 +23,7 @@ class Trial:
         # The first ACL, other than the open one, under which the node at each path was deleted.
         self.final_acls: dict[str, ACL] = {}
         self.lease = server.etcd("lease/grant", TTL=600)["ID"]
-        self.session = server.consul("PUT", "session/create", {"LockDelay": "1ms"})["ID"]
+        self.session = server.consul("PUT", "session/create", {"LockDelay": "1ms", "TTL": "24h"})["ID"]
 
     def value(self) -> bytes:
         return self.random.choice([b"", b"text %d" % self.random.randrange(99), self.random.randbytes(9)])

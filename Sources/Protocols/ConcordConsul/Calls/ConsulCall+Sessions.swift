@@ -16,8 +16,8 @@ extension ConsulCall {
             try fields.refuseOtherScopes()
             let node = try fields.first("Node") ?? caller
             return (node, try ConsulSession(fields, node: node, secret: secret, shortest: shortest))
-        } then: { [self] node, session in
-            guard node != caller || machine != nil else { return create(session) }
+        } then: { [self] node, session throws(ConsulReply) in
+            guard node != caller || machine != nil else { return try create(session) }
             afterBarrier { [self] state throws(ConsulReply) in
                 try require(Right(.leases, .write), in: state)
                 let catalog = Catalog(state, datacenter: settings.datacenter)
@@ -29,12 +29,16 @@ extension ConsulCall {
                 if isBound, node.folded == caller.folded { try checkOwnMachine(in: state) }
                 var session = session
                 if isBound { session.machine = state.machine(named: node)?.machine.name }
-                create(session)
+                try create(session)
             }
         }
     }
 
-    private func create(_ session: ConsulSession) {
+    private func create(_ session: ConsulSession) throws(ConsulReply) {
+        let isEndless = session.leaseMilliseconds == ConsulLimits.endlessMilliseconds && session.machine == nil
+        guard !isEndless || machine != nil || !settings.probeAllowList.isEmpty else {
+            throw datacenterRefusal ?? .unwatched("this session would hold its keys for ever", cure: "give it a TTL")
+        }
         submit(.write(.consul(.createSession(session)), .none)) { [self] result throws(ConsulReply) in
             guard case .outcome(let outcome) = result else { throw .outcomeUnknown }
             let id = ConsulSessionID(lease: LeaseID(outcome.revision.rawValue), secret: session.secret)

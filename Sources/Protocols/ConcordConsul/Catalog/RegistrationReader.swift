@@ -42,6 +42,9 @@ struct RegistrationReader: Sendable {
         try service.add(to: &registration, nodeAddress: Array(address.utf8), byAgent: true)
         try fields.refuseMembers(beyond: .service)
         for check in try checks(of: fields) { try check.addAgentCheck(to: &registration, self) }
+        guard machine != nil || !allowList.isEmpty || !registration.checks.isEmpty else {
+            throw .unwatched("this service would pass for ever", cure: "give it a check with a TTL")
+        }
         // Without an agent, nothing else would notice that the machine has died.
         let host = service.address.isEmpty ? address : service.address.text
         if machine == nil, service.port > 0, refusal(ofHost: host, port: service.port) == nil {
@@ -145,6 +148,16 @@ struct RegistrationReader: Sendable {
     /// Returns why a target must not be probed, if it must not.
     func refusal(ofHost host: String, port: UInt16) -> String? {
         allowList.isEmpty ? "concordd was started without --probe-allow" : allowList.refusal(ofHost: host, port: port)
+    }
+}
+
+extension ConsulReply {
+    /// Refuses what should end with the caller's machine, if neither an agent nor a probe could tell when that is.
+    static func unwatched(_ outcome: String, cure: String) -> ConsulReply {
+        ConsulReply(
+            400,
+            "Without an agent and without --probe-allow, nothing notices that a machine has died, so \(outcome): "
+                + "\(cure), or run concordd agent on the machine")
     }
 }
 

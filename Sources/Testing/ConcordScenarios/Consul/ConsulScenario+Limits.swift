@@ -12,6 +12,8 @@ import ConcordState
 extension ConsulScenario {
     func meetLimit() throws {
         caller = .admin
+        // The others need a service without a check, or a session without a TTL.
+        guard !settings.probeAllowList.isEmpty else { return try chance(50) ? meetFilterLimit() : meetKeyLimit() }
         switch random.below(20) {
         case ..<6: try meetServiceLimit()
         case ..<9: try meetSessionLimit()
@@ -41,7 +43,7 @@ extension ConsulScenario {
         func nested(_ count: Int, _ open: String, _ close: String) -> String {
             #""Locality":"# + String(repeating: open, count: count) + "1" + String(repeating: close, count: count)
         }
-        var limits: [(phrase: String, fields: (Int) -> String)] = [
+        let limits: [(phrase: String, fields: (Int) -> String)] = [
             ("Meta", { #""Meta":{\#(list(64 + $0) { "\"k\($0)\":null" })}"# }),
             ("Meta", { #""Meta":{"\#(self.letters(128 + $0))":""}"# }),
             ("Meta", { #""Meta":{"k":"\#(self.letters(512 + $0))"}"# }),
@@ -51,12 +53,9 @@ extension ConsulScenario {
             ("control characters", { #""Check":{"TTL":"1h","CheckID":"\#(self.letters(1024 + $0))"}"# }),
             ("24h at most", { #""Check":{"TTL":"24h\#($0)ns"}"# }),
             ("nested", { nested(14 + $0, "[", "]") }), ("nested", { nested(14 + $0, #"{"a":"#, "}") }),
+            ("Interval 1h", { #""Check":{"TCP":"h:1","Interval":"1h\#($0)ms"}"# }),
+            ("results 16", { #""Check":{"TCP":"h:1","Interval":"1h","SuccessBeforePassing":\#(16 + $0)}"# }),
         ]
-        if !settings.probeAllowList.isEmpty {
-            limits.append(("Interval 1h", { #""Check":{"TCP":"h:1","Interval":"1h\#($0)ms"}"# }))
-            limits.append(
-                ("results 16", { #""Check":{"TCP":"h:1","Interval":"1h","SuccessBeforePassing":\#(16 + $0)}"# }))
-        }
         try aside("catalog edge") {
             for _ in 0..<2 {
                 let (phrase, fields) = random.draw(from: limits)

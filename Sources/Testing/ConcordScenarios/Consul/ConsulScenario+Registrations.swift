@@ -1,3 +1,4 @@
+import ConcordAPI
 import ConcordBytes
 import ConcordConsul
 import ConcordModel
@@ -152,6 +153,9 @@ extension ConsulScenario {
 
     func register(_ request: Request, _ registration: Registration) throws {
         guard registration.checks.allSatisfy(\.isAllowed) else { return _ = try call(request, 400, "--probe-allow") }
+        if settings.probeAllowList.isEmpty, registration.checks.isEmpty, request.path == "/v1/agent/service/register" {
+            return _ = try call(request, 400, "would pass for ever")
+        }
         let (node, isByAgent) = (registration.node, request.path.hasPrefix("/v1/agent"))
         let old = model.catalog.services(on: node).first { $0.id == registration.id }
         let owners = registration.checks.compactMap { owner(ofCheck: $0.check.id, on: node) }

@@ -1,3 +1,4 @@
+import ConcordAPI
 import ConcordBytes
 import ConcordConsul
 import ConcordModel
@@ -88,6 +89,7 @@ extension ConsulScenario {
                 }
                 guard hasAgent || checks == [] else { throw Answer(500, phrase: "Missing check 'serfHealth'") }
             }
+            if settings.probeAllowList.isEmpty, ["", "0s"].contains(ttl) { throw Answer(400, phrase: "give it a TTL") }
             return try logged(link, needs: ["leases:write"], details: []) {
                 session.id = String(link.body.dropFirst(7).prefix(36))
                 model.commit([ConsulScenario.subject(ofSession: session.id)])

@@ -18,7 +18,7 @@ extension ConsulScenario {
             }
             pasts.append(model.keys)
         }
-        let service = Request("PUT agent/service/register", body: #"{"Name":"q"}"#)
+        let service = Request("PUT agent/service/register", body: #"{"Name":"q","Check":{"TTL":"1h"}}"#)
         for (prefix, write) in [("consul:q/", Request("PUT kv/q/a")), ("services:/q/", service)] {
             try aside(prefix) {
                 try administer(.setQuota(of: prefix, bytes: 9))

@@ -1,3 +1,4 @@
+import ConcordAPI
 import ConcordBytes
 import ConcordConsul
 import ConcordEndpoints
@@ -44,6 +45,8 @@ extension ClusterSimulation {
     func startConsulClients() {
         var settings = ConsulSettings()
         settings.sessionMillisecondsMin = 1000
+        // Without an allow-list, every session would need a TTL.
+        settings.probeAllowList = EndpointSettings.simulated.probeAllowList
         if chance(60) {
             settings.inlineBytes = wire.random.draw(from: [0, 600, 5000])
             settings.scanStride = wire.random.draw(from: [1, 2, 1000])

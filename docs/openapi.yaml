@@ -4364,7 +4364,9 @@ components:
         timeout: {$ref: "#/components/schemas/Duration", description: "Probed only. From 50ms to 1m; default 2s."}
         fall: {type: integer, minimum: 1, maximum: 16, description: "Bad rounds in a row that change the status. By default 3."}
         rise: {type: integer, minimum: 1, maximum: 16, description: "Good rounds in a row that change the status. By default 2."}
-        method: {type: string, enum: [GET, HEAD], description: "With `http` only. By default `GET`."}
+        warn: {type: integer, minimum: 1, maximum: 15, description: "Bad rounds in a row, fewer than `fall`, that turn `passing` into `warning`."}
+        method: {type: string, description: "With `http` only. By default `GET`."}
+        body: {type: string, description: "With `http` only; never shown again. At most 16 KiB with the URL and the headers."}
         headers:
           type: object
           maxProperties: 16
@@ -4377,7 +4379,7 @@ components:
         tls_verify: {type: boolean, description: "With TLS only. By default `true`."}
         ttl:
           $ref: "#/components/schemas/Duration"
-          description: With `report` only; from 1s to 24h. The check becomes `failing` after this long without a report.
+          description: With `report` only; from 1s to 8760h. The check becomes `failing` after this long without a report.
     CheckStatus:
       type: string
       enum: [passing, warning, unreachable, failing]

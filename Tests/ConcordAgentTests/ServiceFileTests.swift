@@ -188,6 +188,16 @@ private struct Folder {
         #expect(folder.bodies.last?.contains(#""https://a:443/b?c","method":"GET","headers":{"X":"y"}"#) == true)
     }
 
+    @Test func `a separate check keeps its request and its thresholds in Concord's form`() {
+        let check = """
+            check { name = "c", http = "http://me:pw@a/", method = "PUT", body = "x", interval = "1s"
+              failures_before_warning = 1, failures_before_critical = 2 }
+            """
+        let body = Folder(["a.json": own, "c.hcl": check]).bodies.first ?? ""
+        let request = #""http://a:80/","method":"PUT","body":"x","headers":{"Authorization":"Basic bWU6cHc="}"#
+        #expect(body.contains(request) && body.contains(#""warn":1"#))
+    }
+
     @Test func `checks are numbered as in Consul, and two with one id both stay`() {
         let first = #"service { name = "a", check { args = ["x"], interval = "1s" }, checks { ttl = "1s" } }"#
         #expect(Folder(["a.hcl": first]).filed.services.first?.commands.map(\.check) == ["service:a:2"])

@@ -163,7 +163,9 @@ import Testing
         (#""tcp":"h:1","timeout":"2""#, "timeout must be a duration from 50ms to 1m"),
         (#""tcp":"h:1","fall":0"#, "fall must be from 1 to 16"),
         (#""tcp":"h:1","rise":17"#, "rise must be from 1 to 16"),
-        (#""report":true,"ttl":"25h""#, "ttl must be a duration from 1s to 24h"),
+        (#""report":true,"ttl":"8761h""#, "ttl must be a duration from 1s to 8760h"),
+        (#""tcp":"h:1","warn":3"#, "less than fall"), (#""tcp":"h:1","body":"SECRET""#, "body applies only"),
+        (#""http":"http://h","body":"\#(String(repeating: "x", count: 16 << 10))""#, "16 KiB together"),
         (#""tcp":"h:1","intervall":"1s""#, "unknown member 'intervall'"), (#""report":false"#, "one is needed"),
         (#""tcp":"h:1","report":true"#, "exclude each other"), (#""tcp":"h:1","ttl":"1s""#, "ttl applies only"),
         (#""report":true,"fall":1"#, "fall applies only"), (#""tcp":"http://h:1""#, "no scheme other than tcp://"),
@@ -173,7 +175,7 @@ import Testing
         (#""tcp":"h""#, "PORT is from 1 to 65535"), (#""grpc":"h:65536""#, "PORT is from 1 to 65535"),
         (#""tcp":"::1:80""#, "in brackets"), (#""tcp":"[::1""#, "in brackets"), (#""tcp":"127.1:80""#, "HOST is"),
         (#""http":"ftp://h/""#, "http must be a URL"), (#""http":"http://u:SECRET@h/""#, "user or password"),
-        (#""http":"http://h/a b?SECRET""#, "visible ASCII"), (#""http":"http://h","method":"POST""#, "GET or HEAD"),
+        (#""http":"http://h/a b?SECRET""#, "visible ASCII"), (#""http":"http://h","method":"GET /""#, "one word"),
         (#""http":"http://h","headers":{"A":"SECRET\r\nB: c"}"#, "give 'A' at most 2048 printable"),
         (#""http":"http://h","headers":{"A: SECRET":""}"#, "headers must have names"),
         (#""http":"http://h","headers":{"Content-Length":"1"}"#, "must not set 'Content-Length'"),
@@ -213,12 +215,12 @@ import Testing
 
     @Test func `targets are parsed into what the prober sends`() throws {
         let probes = try [
-            Probe(http: "http://h?a=b", isHead: true, headers: ["b": "2", "a": "1"], timeoutMilliseconds: 50),
+            Probe(http: "http://h?a=b", method: "HEAD", headers: ["b": "2", "a": "1"], timeoutMilliseconds: 50),
             Probe(http: "https://[::1]:8443/x", timeoutMilliseconds: 50), Probe(grpc: "h:1", timeoutMilliseconds: 50),
         ]
         let headers = [Probe.Header(name: "a", value: "1"), Probe.Header(name: "b", value: "2")]
         let kinds: [Probe.Kind] = [
-            .http(isHead: true, target: "/?a=b", headers: headers), .http(isHead: false, target: "/x", headers: []),
+            .http(method: "HEAD", target: "/?a=b", headers: headers), .http(method: "GET", target: "/x", headers: []),
             .grpc(service: ""),
         ]
         #expect(probes.map(\.kind) == kinds && probes.allSatisfy(\.isWellFormed))

@@ -85,8 +85,28 @@ import Testing
             (
                 "grant a lease with a lock",
                 .lease(.grant(ttlMilliseconds: 10_000, lock: FirstLock(Key(text: "/l"), value: [1])))
-            ),
+            ), ("register extended checks", .service(.registerWithHealth(instance, extendedRegistration))),
+            ("register an extended check through an agent", .consul(.register(extendedThroughAgent))),
         ] + MachineGoldenTests.operationsOfWitnesses
+
+    private static let extendedThroughAgent: ConsulRegistration = {
+        var registration = ConsulRegistration(node: [0x4E])
+        registration.serviceID = [0x31]
+        registration.checks = [extendedRegistration.checks[1].localized]
+        registration.machine = MachineClaim(name: [0x4E], secret: 258)
+        return registration
+    }()
+
+    private static let extendedRegistration: InstanceRegistration = {
+        let tcp = Probe(kind: .tcp, host: "h", port: 80, timeoutMilliseconds: 258)
+        var labelled = CheckDefinition(name: "l", source: .reported(ttlMilliseconds: 93_600_000))
+        labelled.label = [0x7B, 0x7D]
+        let checks = [
+            CheckDefinition(name: "b", source: .probed(PeerGoldenTests.probeWithBody, ProbeSchedule())),
+            CheckDefinition(name: "w", source: .probed(tcp, ProbeSchedule(warn: 1))), labelled,
+        ]
+        return InstanceRegistration(lease: nil, document: [0x7B, 0x7D], checks: checks)
+    }()
 
     static let registration: InstanceRegistration = {
         func probed(_ name: String, _ kind: Probe.Kind, _ tls: Probe.TLS? = nil) -> CheckDefinition {
@@ -94,7 +114,7 @@ import Testing
             return CheckDefinition(name: name, source: .probed(probe, ProbeSchedule()), initialStatus: .passing)
         }
         let checks = [
-            probed("t", .tcp), probed("h", .http(isHead: true, target: "/", headers: [.init(name: "a", value: "b")])),
+            probed("t", .tcp), probed("h", .http(method: "HEAD", target: "/", headers: [.init(name: "a", value: "b")])),
             probed("g", .grpc(service: "s"), Probe.TLS(serverName: "n")),
             CheckDefinition(name: "r", source: .reported(ttlMilliseconds: nil), initialStatus: .warning),
             CheckDefinition(name: "l", source: .reported(ttlMilliseconds: 1000), initialStatus: .passing),

@@ -9,6 +9,9 @@ import Testing
 
 /// Golden tests for the peer protocol: handshake, frames and messages.
 @Suite struct PeerGoldenTests {
+    static let probeWithBody = Probe(
+        kind: .http(method: "POST", target: "/", headers: [], body: "x"), host: "h", port: 80, timeoutMilliseconds: 258)
+
     private static func message(_ body: Message.Body) -> Message {
         Message(from: MemberID(1), to: MemberID(2), term: Term(9), body: body)
     }
@@ -156,6 +159,7 @@ import Testing
                     round: ProbeID(7), probe: Probe(kind: .tcp, host: "h", port: 80, timeoutMilliseconds: 2000))
             ])
         ),
+        ("a probe with a body to repeat", .probeRequests([ProbeRequest(round: ProbeID(7), probe: probeWithBody)])),
         (
             "results of probes",
             .probeReports([

@@ -30,20 +30,31 @@ import Testing
         ("HTTP/1.1 2000\r\n\r\n", "unanswered, failing: the answer is not HTTP"),
     ])
     func `the final status decides an HTTP probe`(answer: String, expected: String) {
-        #expect(outcome(.http(isHead: false, target: "/", headers: []), Array(answer.utf8)) == expected)
+        #expect(outcome(.http(method: "GET", target: "/", headers: []), Array(answer.utf8)) == expected)
     }
 
     @Test func `a head without an end fails`() {
         let head = "HTTP/1.1 200 OK\r\n" + String(repeating: "a: b\r\n", count: 3000)
-        let found = outcome(.http(isHead: false, target: "/", headers: []), Array(head.utf8))
+        let found = outcome(.http(method: "GET", target: "/", headers: []), Array(head.utf8))
         #expect(found == "unanswered, failing: the answer is longer than 16 KiB")
     }
 
     @Test func `a request names its host, and no text adds a line to it`() {
         let probe = Probe(
-            kind: .http(isHead: true, target: "/", headers: []), host: "::1", port: 80, timeoutMilliseconds: 50)
+            kind: .http(method: "HEAD", target: "/", headers: []), host: "::1", port: 80, timeoutMilliseconds: 50)
         #expect(ProbeExchange(probe)?.output.storage.starts(with: "HEAD / HTTP/1.1\r\nHost: [::1]\r\n".utf8) == true)
-        #expect(outcome(.http(isHead: true, target: "/\r\nA: b", headers: []), []) == "no request")
+        #expect(outcome(.http(method: "HEAD", target: "/\r\nA: b", headers: []), []) == "no request")
+    }
+
+    @Test(arguments: [
+        ("POST", "\u{E9}\n", "Content-Length: 3"), ("PUT", "", "Content-Length: 0"),
+        ("OPTIONS", "", "Connection: close"),
+    ])
+    func `a request has its method, and its body after its length`(method: String, body: String, last: String) throws {
+        let kind = Probe.Kind.http(method: method, target: "/", headers: [], body: body)
+        let sent = try #require(ProbeExchange(Probe(kind: kind, host: "h", port: 80, timeoutMilliseconds: 50))).output
+        let text = String(decoding: sent.storage, as: UTF8.self)
+        #expect(text.hasPrefix("\(method) / HTTP/1.1\r\n") && text.hasSuffix("\r\n\(last)\r\n\r\n\(body)"))
     }
 
     private func frame(_ type: UInt8, flags: UInt8 = 0, stream: UInt8 = 1, _ payload: [UInt8]) -> [UInt8] {

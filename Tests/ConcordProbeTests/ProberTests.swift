@@ -6,7 +6,7 @@ import ConcordText
 import Testing
 
 @Suite struct ProberTests {
-    private let get = Probe.Kind.http(isHead: false, target: "/up?a=1", headers: [.init(name: "host", value: "web")])
+    private let get = Probe.Kind.http(method: "GET", target: "/up?a=1", headers: [.init(name: "host", value: "web")])
     private let accepted = ProbeResult.answered(.passing, reason: "the connection was accepted")
 
     @Test func `a probe tries each address, and says at which step it gave up`() throws {

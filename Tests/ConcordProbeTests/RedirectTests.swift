@@ -1,4 +1,5 @@
 import ConcordAPI
+import ConcordBytes
 import ConcordModel
 import ConcordProbe
 import Testing
@@ -12,7 +13,7 @@ import Testing
         switch probe.redirected(to: try #require(exchange.location)) {
         case .end(let status, _): return status.name
         case .follow(let next):
-            guard case .http(_, let target, let headers) = next.kind else { return "no HTTP" }
+            guard case .http(_, let target, let headers, _) = next.kind else { return "no HTTP" }
             return ([next.shownTarget + target.drop { $0 != "?" }] + headers.map(\.value)).joined(separator: " ")
         }
     }
@@ -40,6 +41,22 @@ import Testing
         let (url, named) = ("http://10.0.0.1:81/", ["Host": "shop"])
         #expect(try next("http://shop/x", from: url, headers: named) == "http://10.0.0.1:81/x shop")
         #expect(try next("http://shop:82/x", from: url, headers: named) == "http://10.0.0.1:82/x shop:82")
+    }
+
+    @Test(arguments: [
+        (302, "https", "GET ", ""), (303, "http", "GET ", ""), (307, "https", "POST ", "ping"), (308, "http", "", ""),
+    ])
+    func `only 307 and 308 repeat a body, and never out of TLS`(
+        status: Int, scheme: String, start: String, body: String
+    ) throws {
+        let probe = try Probe(http: "https://h/", method: "POST", body: "ping", timeoutMilliseconds: 50)
+        var exchange = try #require(ProbeExchange(probe))
+        _ = exchange.receive(Array("HTTP/1.1 \(status) Moved\r\nLocation: \(scheme)://h/x\r\n\r\n".utf8))
+        var sent = ""
+        if case .follow(let next) = probe.redirected(to: try #require(exchange.location)) {
+            sent = String(decoding: ProbeExchange(next)?.output.storage ?? [], as: UTF8.self)
+        }
+        #expect(start.isEmpty ? sent.isEmpty : sent.hasPrefix(start) && sent.hasSuffix("\r\n\r\n" + body))
     }
 
     @Test func `headers never leave TLS`() throws {

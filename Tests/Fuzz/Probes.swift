@@ -10,7 +10,7 @@ func fuzz(_ input: [UInt8]) {
     let choice = bytes.number(below: 3)
     let rest = bytes.remaining()
     guard choice < 2 else { return fuzzAllowList(String(decoding: rest, as: UTF8.self)) }
-    let kind: Probe.Kind = choice == 0 ? .http(isHead: false, target: "/", headers: []) : .grpc(service: "a")
+    let kind: Probe.Kind = choice == 0 ? .http(method: "GET", target: "/", headers: []) : .grpc(service: "a")
     let whole = result(of: kind, [rest])
     let cut = result(of: kind, pieces(of: rest))
     switch whole {

@@ -73,17 +73,17 @@ struct FiledCheck: Sendable {
         }
         let common = named.adding([
             "interval": duration(schedule.intervalMilliseconds), "timeout": duration(probe.timeoutMilliseconds),
-            "fall": literal(schedule.fall), "rise": literal(schedule.rise),
+            "fall": literal(schedule.fall), "rise": literal(schedule.rise), "warn": schedule.warn.map { literal($0) },
             "tls_server_name": probe.tls?.serverName.map { FileValue($0) },
             "tls_verify": probe.tls.map { literal($0.verifies) },
         ])
         switch probe.kind {
         case .tcp: return common.adding(["tcp": FileValue(probe.shownTarget)])
         case .grpc: return common.adding(["grpc": FileValue(probe.shownTarget), "tls": literal(probe.tls != nil)])
-        case .http(let isHead, let target, let headers):
+        case .http(let method, let target, let headers, let body):
             return common.adding([
                 "http": FileValue(probe.shownTarget + target.drop { $0 != "?" }),
-                "method": FileValue(isHead ? "HEAD" : "GET"),
+                "method": FileValue(method), "body": body.isEmpty ? nil : FileValue(body),
                 "headers": FileValue(.object(headers.map { ($0.name, FileValue($0.value)) })),
             ])
         }

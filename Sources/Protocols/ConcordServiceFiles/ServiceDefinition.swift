@@ -80,7 +80,9 @@ struct ServiceDefinition: Sendable {
         let asProbe = check.without("command").adding(["tcp": FileValue("localhost:1")]).json
         guard words.count >= max(command.elements.count, 1), check["tcp"]?.isNull != false,
             let request = JSONDocument.decodeReply(CheckRequest.self, from: asProbe)
-        else { throw check.fault("a check with a command has a name, and may have interval, timeout, fall and rise") }
+        else {
+            throw check.fault("a check with a command has a name, and may have interval, timeout, fall, rise and warn")
+        }
         let definition: CheckDefinition
         do { definition = try request.definition() } catch { throw check.fault(error.detail) }
         guard let (probe, schedule) = definition.probing else {
@@ -90,7 +92,7 @@ struct ServiceDefinition: Sendable {
             ServiceFile.Command(
                 check: request.name, arguments: words, schedule: schedule,
                 timeoutMilliseconds: probe.timeoutMilliseconds, warnsWithOne: false))
-        let reported = check.without("command", "interval", "timeout", "fall", "rise")
+        let reported = check.without("command", "interval", "timeout", "fall", "rise", "warn")
         nativeChecks.append(reported.adding(["report": FileValue(.literal("true"))]))
     }
 

@@ -9,13 +9,20 @@ extension Probe {
         case end(CheckStatus, String)
     }
 
+    package struct Location: Sendable {
+        /// A URI reference (RFC 3986 §4.1).
+        var reference: String
+        /// Whether the method and the body are sent again. Otherwise a GET follows, or a HEAD after a HEAD.
+        var repeatsRequest: Bool
+    }
+
     /// Decides what follows a redirect.
-    /// - Parameter location: a URI reference (RFC 3986 §4.1).
-    package func redirected(to location: String) -> Redirect {
-        guard case .http(let isHead, let target, var headers) = kind,
+    package func redirected(to location: Location) -> Redirect {
+        guard case .http(var method, let target, var headers, var body) = kind,
             var next = try? Probe(
-                http: resolve(location, against: target), tls: tls ?? TLS(), timeoutMilliseconds: timeoutMilliseconds),
-            case .http(_, let nextTarget, _) = next.kind
+                http: resolve(location.reference, against: target), tls: tls ?? TLS(),
+                timeoutMilliseconds: timeoutMilliseconds),
+            case .http(_, let nextTarget, _, _) = next.kind
         else { return .end(.failing, "a redirect names no valid HTTP URL") }
         // A server that is given a `Host` redirects to that name, and means itself.
         let hostHeader = headers.firstIndex { $0.name.lowercased() == "host" }
@@ -33,12 +40,17 @@ extension Probe {
             if !isNamed, hostHeader == nil { headers.append(Header(name: "Host", value: next.authority)) }
             if let hostHeader, !isNamed || next.port != port { headers[hostHeader].value = next.authority }
         }
-        // The headers may hold a secret.
-        guard tls == nil || next.tls != nil || headers.allSatisfy({ $0.name.lowercased() == "host" }) else {
+        if !location.repeatsRequest {
+            if method != "HEAD" { method = "GET" }
+            body = ""
+        }
+        // The headers and the body may hold a secret.
+        guard tls == nil || next.tls != nil || body.isEmpty && headers.allSatisfy({ $0.name.lowercased() == "host" })
+        else {
             return .end(.warning, "a redirect out of TLS was not followed")
         }
         next.host = host
-        next.kind = .http(isHead: isHead, target: nextTarget, headers: headers)
+        next.kind = .http(method: method, target: nextTarget, headers: headers, body: body)
         return .follow(next)
     }
 

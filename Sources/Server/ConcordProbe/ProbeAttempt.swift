@@ -54,7 +54,7 @@ final class ProbeAttempt {
         self.stalledBefore = stalledBefore
     }
 
-    var location: String? { exchange?.location }
+    var location: Probe.Location? { exchange?.location }
 
     private static let allEdges: Interest = [.readable, .writable, .edges]
 

@@ -24,9 +24,12 @@ package struct ProbeExchange {
     package init?(_ probe: Probe) {
         switch probe.kind {
         case .tcp: return nil
-        case .http(let isHead, let target, let headers):
-            guard let request = ProbeExchange.request(probe, isHead: isHead, target, headers) else { return nil }
-            output.storage = request
+        case .http(let method, let target, let headers, let body):
+            // Servers answer 411 to these methods without a length.
+            let length = body.isEmpty && !["POST", "PUT", "PATCH"].contains(method) ? nil : body.utf8.count
+            let all = headers + (length.map { [Probe.Header(name: "Content-Length", value: "\($0)")] } ?? [])
+            guard let head = ProbeExchange.head(probe, method: method, target, all) else { return nil }
+            output.storage = head + body.utf8
             answer = .http(HTTPAnswer())
         case .grpc(let service):
             let authority = HostAndPort(host: probe.host, port: probe.port).description
@@ -43,7 +46,7 @@ package struct ProbeExchange {
         }
     }
 
-    private static func request(_ probe: Probe, isHead: Bool, _ target: String, _ headers: [Probe.Header]) -> [UInt8]? {
+    private static func head(_ probe: Probe, method: String, _ target: String, _ headers: [Probe.Header]) -> [UInt8]? {
         var bytes: [UInt8] = []
         bytes.reserveCapacity(256)
         var linesCount = 0
@@ -54,7 +57,8 @@ package struct ProbeExchange {
             linesCount += 1
         }
         func lacks(_ name: String) -> Bool { !headers.contains { $0.name.lowercased() == name } }
-        add(isHead ? "HEAD " : "GET ")
+        add(method)
+        add(" ")
         add(target)
         add(" HTTP/1.1")
         endLine()
@@ -104,8 +108,11 @@ package struct ProbeExchange {
         return result ?? (remainingBytes == 0 ? ProbeExchange.endless : nil)
     }
 
-    /// The `Location` of an HTTP answer that redirects.
-    package var location: String? { if case .http(let http) = answer { http.location } else { nil } }
+    /// Where an HTTP answer redirects to.
+    package var location: Probe.Location? {
+        guard case .http(let http) = answer, let reference = http.location else { return nil }
+        return Probe.Location(reference: reference, repeatsRequest: http.status == 307 || http.status == 308)
+    }
 
     /// Counts bytes that arrive after the result.
     mutating func skip(_ count: Int) { remainingBytes -= min(count, remainingBytes) }
@@ -128,7 +135,7 @@ extension ProbeResult {
 /// endpoints are often small scripts that end their lines with a bare line feed.
 private struct HTTPAnswer {
     /// The status of the head that is being read.
-    private var status: Int?
+    private(set) var status: Int?
     /// The bytes so far of the current line, without carriage returns.
     private var column = 0
     /// The digits so far of the status, and whether the line still begins like `HTTP/1.1 200 `.

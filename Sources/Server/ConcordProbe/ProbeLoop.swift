@@ -306,7 +306,7 @@ final class ProbeLoop: @unchecked Sendable {
     }
 
     /// The next attempt has what is left of the timeout, and is judged by the allow-list like any other.
-    private func follow(_ location: String, of attempt: ProbeAttempt) {
+    private func follow(_ location: Probe.Location, of attempt: ProbeAttempt) {
         let probe: Probe
         switch attempt.probe.redirected(to: location) {
         case .follow(let next): probe = next

@@ -230,14 +230,18 @@ struct SampleCommands {
     private mutating func check() -> CheckDefinition {
         let headers = (0..<random.below(3)).map { _ in Probe.Header(name: word(), value: word()) }
         let kinds: [Probe.Kind] = [
-            .tcp, .http(isHead: random.chance(percent: 50), target: word(), headers: headers), .grpc(service: word()),
+            .tcp,
+            .http(
+                method: ["GET", "HEAD", "PUT"][Int(random.below(3))], target: word(), headers: headers,
+                body: random.chance(percent: 70) ? "" : word()), .grpc(service: word()),
         ]
         let securities = [nil, Probe.TLS(), Probe.TLS(serverName: word(), verifies: random.chance(percent: 50))]
         let probe = Probe(
             kind: kinds[Int(random.below(3))], host: word(), port: UInt16(truncatingIfNeeded: number()),
             tls: securities[Int(random.below(3))], timeoutMilliseconds: number())
         let schedule = ProbeSchedule(
-            intervalMilliseconds: number(), fall: Int(random.below(256)), rise: Int(random.below(256)))
+            intervalMilliseconds: number(), fall: Int(random.below(256)), rise: Int(random.below(256)),
+            warn: random.chance(percent: 70) ? nil : Int(random.below(256)))
         let source: CheckDefinition.Source =
             random.chance(percent: 70)
             ? .probed(probe, schedule) : .reported(ttlMilliseconds: random.chance(percent: 50) ? number() : nil)

@@ -17,6 +17,12 @@ import Testing
         #expect(harness.rounds(results) == statuses)
     }
 
+    @Test(arguments: [("fpffff", "pppwwf"), ("ffpp", "pwwp"), ("ffffpff", "pwwffff")])
+    func `warn bad rounds in a row make a warning of a passing check alone`(results: String, statuses: String) {
+        var harness = Harness.passingCheck(members: 1, fall: 4, warn: 2)
+        #expect(harness.rounds(results) == statuses)
+    }
+
     @Test func `a check that falls gives the latest reason among its worst results`() {
         var harness = Harness.passingCheck(members: 1)
         for result in [Harness.sick, .answered(.failing, reason: "500"), Harness.silent] { harness.round(result) }

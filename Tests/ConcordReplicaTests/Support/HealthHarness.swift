@@ -36,10 +36,11 @@ struct HealthHarness {
     /// Sends a registration. The probes' port is one more than `number`.
     mutating func register(
         _ number: Int = 0, checks: Int = 1, host: String = "h", interval: UInt64 = 1000, timeout: UInt64 = 100,
-        fall: Int = 3, removeAfter: UInt64? = nil, label: [UInt8] = []
+        fall: Int = 3, warn: Int? = nil, removeAfter: UInt64? = nil, label: [UInt8] = []
     ) {
         let probe = Probe(kind: .tcp, host: host, port: UInt16(number + 1), timeoutMilliseconds: timeout)
-        let source = CheckDefinition.Source.probed(probe, ProbeSchedule(intervalMilliseconds: interval, fall: fall))
+        let source = CheckDefinition.Source.probed(
+            probe, ProbeSchedule(intervalMilliseconds: interval, fall: fall, warn: warn))
         var registration = InstanceRegistration(
             lease: nil, document: [], checks: (0..<checks).map { CheckDefinition(name: "c\($0)", source: source) },
             removeAfterMilliseconds: removeAfter)
@@ -49,9 +50,11 @@ struct HealthHarness {
     }
 
     /// A cluster with one passing check.
-    static func passingCheck(members: Int = 3, fall: Int = 3, removeAfter: UInt64? = nil) -> HealthHarness {
+    static func passingCheck(members: Int = 3, fall: Int = 3, warn: Int? = nil, removeAfter: UInt64? = nil)
+        -> HealthHarness
+    {
         var harness = HealthHarness(members: members)
-        harness.register(fall: fall, removeAfter: removeAfter)
+        harness.register(fall: fall, warn: warn, removeAfter: removeAfter)
         harness.pass(100)
         return harness
     }

@@ -72,7 +72,7 @@ import Testing
     @Test func `a malformed registration is refused by the state too`() {
         var machine = StateMachine.withHealth
         let probe = Probe(
-            kind: .http(isHead: false, target: "/", headers: [.init(name: "a", value: "b\r\nc: d")]), host: "h",
+            kind: .http(method: "GET", target: "/", headers: [.init(name: "a", value: "b\r\nc: d")]), host: "h",
             port: 80, timeoutMilliseconds: 100)
         let cases: [[CheckDefinition]] = [
             [.probed(), .reported("p")], [.probed("")], [.probed(port: 0)], [.reported(ttl: 1)],

@@ -53,8 +53,7 @@ def check_kinds_of_checks(members: Members) -> None:
         ("docker", {"DockerContainerID": "none", "Args": ["true"]}), ("alias", {"AliasService": "web"}),
         ("alias", {"AliasNode": FIRST}), ("UDP", {"UDP": f"{FIRST}:8000"}), ("OSService", {"OSService": "web"}),
         ("TCPUseTLS", {"TCP": f"{FIRST}:8000", "TCPUseTLS": True}),
-        ("DisableRedirects", {"HTTP": f"http://{FIRST}:8000/", "DisableRedirects": True}),
-        ("FailuresBeforeWarning", {"TCP": f"{FIRST}:8000", "FailuresBeforeWarning": 1, "FailuresBeforeCritical": 3})]
+        ("DisableRedirects", {"HTTP": f"http://{FIRST}:8000/", "DisableRedirects": True})]
     rows: list[tuple[str, str, Any]] = [("node", "PUT agent/check/register", {"Name": "disk", "TTL": "1m"})]
     for pattern, fields in kinds:
         one = {**fields, "Interval": "10s"}

@@ -118,7 +118,7 @@ def refused_at_registration(web: Service, good: Backend) -> None:
         ([{**http, "timeout": "0s"}], "timeout"),
         ([{**http, "fall": 0}], "fall"),
         ([{**http, "rise": 17}], "rise"),
-        ([{**http, "method": "POST"}], "method"),
+        ([{**http, "method": "GET /"}], "method"),
         ([{**http, "headers": {"X-Key": f"{SECRET}\r\nX-Other: 1"}}], "header"),
         ([{**http, "tcp": good.authority}], "exclude each other"),
         ([{"http": f"ftp://{good.authority}/"}], "http"),

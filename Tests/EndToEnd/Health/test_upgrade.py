@@ -1,7 +1,7 @@
 """Agents of the last release and of this build keep their machines listed while members and agents are upgraded."""
 import json
 
-from launcher import PROGRAMS, equal
+from launcher import PROGRAMS, Member, equal
 from machines import CONSUL, NATIVE, Machine, secure_cluster
 from packages import released
 from support import Service, becomes, status
@@ -9,6 +9,20 @@ from support import Service, becomes, status
 
 def install() -> None:
     released()
+
+
+def extended_checks(member: Member, new: Machine, old: Machine) -> None:
+    """The old agent goes on with the checks that it does not know, and fails only a request that it cannot send."""
+    probe = {"HTTP": "http://127.0.0.1:8000/", "Interval": "1s"}
+    checks = {"daily": {"TTL": "26h", "Status": "passing"}, "body": {**probe, "Body": "x", "Status": "passing"},
+              "early": {**probe, "FailuresBeforeWarning": 1, "FailuresBeforeCritical": 2},
+              "post": {**probe, "Method": "POST", "Status": "passing"}}
+    for machine in new, old:
+        for name, check in checks.items():
+            machine.register({"Name": name, "Check": check})
+    # The web server knows no POST.
+    for name, passing in [("post", []), ("body", ["new"]), ("early", ["new", "old"]), ("daily", ["new", "old"])]:
+        becomes(Service(member, name).listed, [f"{name}@{node}" for node in passing], f"the list of {name}")
 
 
 def main() -> None:
@@ -49,6 +63,7 @@ def main() -> None:
     for member in members:
         member.at_highest_level()
     both_work("at the new level")
+    extended_checks(members[0], new, old)
     old.ask("PUT", f"{CONSUL}/v1/agent/check/fail/service:web")
     becomes(lambda: new.passing("web"), ["new"], "the list after the old agent's report")
     old.ask("PUT", f"{CONSUL}/v1/agent/check/pass/service:web")

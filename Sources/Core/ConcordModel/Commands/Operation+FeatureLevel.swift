@@ -18,6 +18,8 @@ extension Operation {
         case .lock(.schedule(.startOccurrence)): ScheduleLimits.calendarsFeatureLevel
         case .lock(.schedule): ScheduleLimits.featureLevel
         case .service(.machine(let operation)): operation.featureLevel
+        case .service(.registerWithHealth(_, let registration)) where registration.checks.contains(where: \.isExtended):
+            HealthLimits.extendedFeatureLevel
         case .service(let operation) where operation.unclaimed != nil: MachineLimits.ownersFeatureLevel
         case .service(.registerWithHealth(_, let registration)) where registration.machine != nil:
             MachineLimits.featureLevel

@@ -17,7 +17,7 @@ extension ConsulOperation {
 
     func encodeBody(into writer: inout ByteWriter) {
         // The flag says that a machine follows a session or a registration.
-        writer.write(UInt16(featureLevel == MachineLimits.featureLevel ? 1 : 0))
+        writer.write(UInt16(hasMachine ? 1 : 0))
         switch self {
         case .transaction(let steps):
             precondition(steps.count <= ConsulLimits.stepsMax, "too many steps to encode")

@@ -11,10 +11,19 @@ package enum ConsulOperation: Equatable, Sendable {
     case maintain(node: [UInt8], serviceID: [UInt8]?, reason: [UInt8]?)
 
     var featureLevel: UInt16 {
+        if case .register(let registration) = self,
+            registration.checks.contains(where: \.isExtended) || registration.fallback?.isExtended == true
+        {
+            return HealthLimits.extendedFeatureLevel
+        }
+        return hasMachine ? MachineLimits.featureLevel : ConsulLimits.featureLevel
+    }
+
+    var hasMachine: Bool {
         switch self {
-        case .createSession(let session) where session.machine != nil: MachineLimits.featureLevel
-        case .register(let registration) where registration.machine != nil: MachineLimits.featureLevel
-        case .transaction, .createSession, .destroySession, .register, .deregister, .maintain: ConsulLimits.featureLevel
+        case .createSession(let session): session.machine != nil
+        case .register(let registration): registration.machine != nil
+        case .transaction, .destroySession, .deregister, .maintain: false
         }
     }
 

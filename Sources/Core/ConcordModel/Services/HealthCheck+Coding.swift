@@ -14,9 +14,13 @@ extension Probe {
     package func encode(into writer: inout ByteWriter) {
         switch kind {
         case .tcp: writer.write(UInt8(acceptsRefusal ? 5 : 1))
-        case .http(let isHead, let target, let headers):
+        case .http(let method, let target, let headers, let body):
             precondition(headers.count <= HealthLimits.headersMax, "too many headers to encode")
-            writer.write(UInt8(isHead ? 3 : 2))
+            writer.write(UInt8(isExtended ? 6 : method == "HEAD" ? 3 : 2))
+            if isExtended {
+                writer.write(method, limit: HealthLimits.probeTextBytesMax)
+                writer.write(body, limit: HealthLimits.extendedCheckBytesMax)
+            }
             writer.write(target, limit: HealthLimits.probeTextBytesMax)
             writer.write(UInt32(headers.count))
             for header in headers {
@@ -42,14 +46,17 @@ extension Probe {
         case 5:
             kind = .tcp
             acceptsRefusal = true
-        case let byte where byte == 2 || byte == 3:
+        case let byte where byte == 2 || byte == 3 || byte == 6:
+            let method = byte == 6 ? try reader.readString(limit: limit) : byte == 3 ? "HEAD" : "GET"
+            let body = byte == 6 ? try reader.readString(limit: HealthLimits.extendedCheckBytesMax) : ""
+            guard byte != 6 || method != "GET" && method != "HEAD" || !body.isEmpty else { throw .invalid }
             let target = try reader.readString(limit: limit)
             var headers: [Header] = []
             for _ in 0..<(try reader.readCount(limit: HealthLimits.headersMax, bytesEach: 8)) {
                 let name = try reader.readString(limit: limit)
                 headers.append(Header(name: name, value: try reader.readString(limit: limit)))
             }
-            kind = .http(isHead: byte == 3, target: target, headers: headers)
+            kind = .http(method: method, target: target, headers: headers, body: body)
         case 4: kind = .grpc(service: try reader.readString(limit: limit))
         default: throw .invalid
         }
@@ -63,23 +70,27 @@ extension Probe {
     }
 }
 
+// An agent of 0.5.0 must be able to decode every check of its machine, or it would lose its lease. So an extended check
+// is encoded as a stand-in that such an agent knows, and its true source is in the label, which it does not read.
+
 extension CheckDefinition {
+    /// The JSON of a label never begins with this byte.
+    private static let extensionMark: UInt8 = 0
+
+    var extendedLabel: [UInt8] {
+        var writer = ByteWriter()
+        writer.write(CheckDefinition.extensionMark)
+        source.encode(into: &writer)
+        return writer.bytes + label
+    }
+
     func encode(into writer: inout ByteWriter) {
+        let standIn = source.standIn
+        let label = standIn == nil ? label : extendedLabel
         writer.write(name, limit: HealthLimits.checkNameBytesMax)
         writer.write(initialStatus.rawValue | (label.isEmpty ? 0 : 0x80))
         if !label.isEmpty { writer.write(label, limit: ConsulLimits.documentBytesMax / 4) }
-        switch source {
-        case .probed(let probe, let schedule), .local(let probe, let schedule):
-            writer.write(UInt8(isLocal ? 4 : 1))
-            probe.encode(into: &writer)
-            writer.write(schedule.intervalMilliseconds)
-            writer.write(UInt8(clamping: schedule.fall))
-            writer.write(UInt8(clamping: schedule.rise))
-        case .reported(nil): writer.write(UInt8(2))
-        case .reported(let ttlMilliseconds?):
-            writer.write(UInt8(3))
-            writer.write(ttlMilliseconds)
-        }
+        (standIn ?? source).encode(into: &writer)
     }
 
     init(decoding reader: inout ByteReader) throws(ByteError) {
@@ -88,15 +99,62 @@ extension CheckDefinition {
         if byte & 0x80 != 0 { label = try reader.readBytes(limit: ConsulLimits.documentBytesMax / 4) }
         guard let status = CheckStatus(rawValue: byte & 0x7F), label.isEmpty == (byte < 0x80) else { throw .invalid }
         initialStatus = status
+        source = try Source(decoding: &reader)
+        guard source.standIn == nil else { throw .invalid }
+        guard label.first == CheckDefinition.extensionMark else { return }
+        var inner = ByteReader(label, in: 1..<label.count)
+        let extended = try Source(decoding: &inner)
+        guard extended.standIn == source else { throw .invalid }
+        source = extended
+        label = try inner.readBytes(count: inner.remaining)
+    }
+}
+
+extension CheckDefinition.Source {
+    /// What an agent of 0.5.0 runs instead; `nil` if it knows the source itself.
+    var standIn: CheckDefinition.Source? {
+        switch self {
+        case .reported(let ttl):
+            let longest = ModelLimits.leaseTTLMillisecondsMax
+            return ttl ?? 0 > longest ? .reported(ttlMilliseconds: longest) : nil
+        case .probed(var probe, var schedule), .local(var probe, var schedule):
+            guard probe.isExtended || schedule.warn != nil else { return nil }
+            schedule.warn = nil
+            // Another request might pass where the true one fails. This address is never probed, so the check fails.
+            if probe.isExtended {
+                probe = Probe(kind: .tcp, host: "0.0.0.0", port: 1, timeoutMilliseconds: probe.timeoutMilliseconds)
+            }
+            return if case .local = self { .local(probe, schedule) } else { .probed(probe, schedule) }
+        }
+    }
+
+    fileprivate func encode(into writer: inout ByteWriter) {
+        switch self {
+        case .probed(let probe, let schedule), .local(let probe, let schedule):
+            let kind: UInt8 = if case .local = self { 4 } else { 1 }
+            writer.write(kind | (schedule.warn == nil ? 0 : 0x80))
+            probe.encode(into: &writer)
+            writer.write(schedule.intervalMilliseconds)
+            writer.write(UInt8(clamping: schedule.fall))
+            writer.write(UInt8(clamping: schedule.rise))
+            if let warn = schedule.warn { writer.write(UInt8(clamping: warn)) }
+        case .reported(nil): writer.write(UInt8(2))
+        case .reported(let ttlMilliseconds?):
+            writer.write(UInt8(3))
+            writer.write(ttlMilliseconds)
+        }
+    }
+
+    fileprivate init(decoding reader: inout ByteReader) throws(ByteError) {
         switch try reader.readUInt8() {
-        case let kind where kind == 1 || kind == 4:
+        case let kind where kind & 0x7F == 1 || kind & 0x7F == 4:
             let probe = try Probe(decoding: &reader)
             let schedule = ProbeSchedule(
                 intervalMilliseconds: try reader.readUInt64(), fall: Int(try reader.readUInt8()),
-                rise: Int(try reader.readUInt8()))
-            source = kind == 1 ? .probed(probe, schedule) : .local(probe, schedule)
-        case 2: source = .reported(ttlMilliseconds: nil)
-        case 3: source = .reported(ttlMilliseconds: try reader.readUInt64())
+                rise: Int(try reader.readUInt8()), warn: kind < 0x80 ? nil : Int(try reader.readUInt8()))
+            self = kind & 0x7F == 1 ? .probed(probe, schedule) : .local(probe, schedule)
+        case 2: self = .reported(ttlMilliseconds: nil)
+        case 3: self = .reported(ttlMilliseconds: try reader.readUInt64())
         default: throw .invalid
         }
     }

@@ -49,11 +49,19 @@ package struct CheckDefinition: Hashable, Sendable {
 
     package var isWellFormed: Bool {
         guard CheckDefinition.isName(name), initialStatus != .unreachable else { return false }
+        return hasValidSource && (!isExtended || extendedLabel.count <= HealthLimits.extendedCheckBytesMax)
+    }
+
+    /// Whether the check needs `HealthLimits.extendedFeatureLevel`.
+    package var isExtended: Bool { source.standIn != nil }
+
+    private var hasValidSource: Bool {
         guard let (probe, schedule) = probing else {
             return ttlMilliseconds.map(HealthLimits.ttlMilliseconds.contains) ?? true
         }
         return probe.isWellFormed && HealthLimits.intervalMilliseconds.contains(schedule.intervalMilliseconds)
             && HealthLimits.rounds.contains(schedule.fall) && HealthLimits.rounds.contains(schedule.rise)
+            && schedule.warn.map((1..<schedule.fall).contains) ?? true
     }
 
     /// A name is a segment of a URL that needs no escaping.
@@ -68,14 +76,17 @@ package struct ProbeSchedule: Hashable, Sendable {
     package var intervalMilliseconds: UInt64
     package var fall: Int
     package var rise: Int
+    /// The bad rounds in a row, fewer than `fall`, that turn `passing` into `warning`.
+    package var warn: Int?
 
     package init(
         intervalMilliseconds: UInt64 = HealthLimits.defaultIntervalMilliseconds, fall: Int = HealthLimits.defaultFall,
-        rise: Int = HealthLimits.defaultRise
+        rise: Int = HealthLimits.defaultRise, warn: Int? = nil
     ) {
         self.intervalMilliseconds = intervalMilliseconds
         self.fall = fall
         self.rise = rise
+        self.warn = warn
     }
 }
 

@@ -3,6 +3,8 @@ package enum HealthLimits {
     package static let featureLevel: UInt16 = 4
     /// The feature level that introduces `HealthChange.confirm`.
     package static let confirmationFeatureLevel: UInt16 = 5
+    /// The feature level of extended checks: any method, a body, `ProbeSchedule.warn`, and a TTL above a day.
+    package static let extendedFeatureLevel: UInt16 = 7
 
     /// An instance is one node, so all its checks are rewritten when one changes.
     package static let checksPerInstanceMax = 8
@@ -20,6 +22,8 @@ package enum HealthLimits {
     package static let headersMax = 16
     /// The longest host, path, header name, header value or gRPC service. It fits a bearer token.
     package static let probeTextBytesMax = 2048
+    /// An extended check as a whole, with its body. It must fit where agents of 0.5.0 expect a label.
+    package static let extendedCheckBytesMax = ConsulLimits.documentBytesMax / 4
     package static let checkNameBytesMax = 64
     package static let reasonBytesMax = 256
     /// A probe reads no more than this from its target.
@@ -30,8 +34,8 @@ package enum HealthLimits {
     package static let defaultTimeoutMilliseconds: UInt64 = 2000
     /// A longer timeout would let a few silent targets occupy all probes in flight.
     package static let timeoutMilliseconds: ClosedRange<UInt64> = 50...60_000
-    /// The range of a lease's TTL at the default settings.
-    package static let ttlMilliseconds: ClosedRange<UInt64> = 1000...ModelLimits.leaseTTLMillisecondsMax
+    /// From a second to a year, so that a job that reports once a day or a month can have some slack.
+    package static let ttlMilliseconds: ClosedRange<UInt64> = 1000...31_536_000_000
     /// From a second to a year.
     package static let removeAfterMilliseconds: ClosedRange<UInt64> = 1000...31_536_000_000
     package static let defaultFall = 3

@@ -32,7 +32,7 @@ package struct Probe: Hashable, Sendable {
     package enum Kind: Hashable, Sendable {
         case tcp
         /// `target` is the path and query, as sent.
-        case http(isHead: Bool, target: String, headers: [Header])
+        case http(method: String, target: String, headers: [Header], body: String = "")
         /// `grpc.health.v1.Health/Check`. An empty `service` stands for the whole server.
         case grpc(service: String)
     }
@@ -46,11 +46,7 @@ package struct Probe: Hashable, Sendable {
             self.value = value
         }
 
-        /// Whether the name is a token (RFC 9110 §5.6.2).
-        package var hasValidName: Bool {
-            (1...HealthLimits.probeTextBytesMax).contains(name.utf8.count)
-                && name.utf8.allSatisfy { $0.isLetterOrDigit || "!#$%&'*+-.^_`|~".utf8.contains($0) }
-        }
+        package var hasValidName: Bool { Probe.isToken(name) }
 
         package var hasValidValue: Bool {
             value.utf8.count <= HealthLimits.probeTextBytesMax && value.utf8.allSatisfy { (0x20...0x7E).contains($0) }
@@ -93,12 +89,25 @@ package struct Probe: Hashable, Sendable {
         else { return false }
         switch kind {
         case .tcp: return tls == nil
-        case .http(_, let target, let headers):
-            return target.utf8.first == Key.separator && Probe.isWord(target)
+        case .http(let method, let target, let headers, let body):
+            return Probe.isToken(method) && body.utf8.count <= HealthLimits.extendedCheckBytesMax
+                && target.utf8.first == Key.separator && Probe.isWord(target)
                 && headers.count <= HealthLimits.headersMax
                 && headers.allSatisfy { $0.hasValidName && $0.hasValidValue }
         case .grpc(let service): return Probe.isWord(service)
         }
+    }
+
+    /// Whether it needs `HealthLimits.extendedFeatureLevel`.
+    var isExtended: Bool {
+        guard case .http(let method, _, _, let body) = kind else { return false }
+        return method != "GET" && method != "HEAD" || !body.isEmpty
+    }
+
+    /// Whether the text is short enough and a token (RFC 9110 §5.6.2), as a method and a header's name must be.
+    package static func isToken(_ text: String) -> Bool {
+        (1...HealthLimits.probeTextBytesMax).contains(text.utf8.count)
+            && text.utf8.allSatisfy { $0.isLetterOrDigit || "!#$%&'*+-.^_`|~".utf8.contains($0) }
     }
 
     /// Whether the text is short enough and consists of visible ASCII characters.

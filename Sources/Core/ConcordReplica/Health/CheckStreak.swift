@@ -51,6 +51,9 @@ package struct CheckStreak: Sendable {
     /// - Parameter status: `nil` if the check has had no result yet.
     package func change(from status: CheckStatus?, _ schedule: ProbeSchedule) -> Finding? {
         guard let finding, let status else { return finding }
+        if status == .passing, isFalling(schedule), count >= schedule.warn ?? .max {
+            return Finding(.answered(.warning, reason: finding.reason))
+        }
         let isDue =
             switch (status.isGood, finding.status.isGood) {
             case (true, false): count >= schedule.fall

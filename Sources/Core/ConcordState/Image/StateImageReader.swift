@@ -174,6 +174,11 @@ package struct StateImageReader: Sendable {
         guard
             state.featureLevel >= HealthLimits.featureLevel || InstanceSummary(node.body)?.healthRange.isEmpty != false
         else { throw .inconsistent("an instance that needs a higher feature level") }
+        if state.featureLevel < HealthLimits.extendedFeatureLevel,
+            InstanceSummary(node.body)?.health(in: node.body)?.checks.contains(where: \.definition.isExtended) == true
+        {
+            throw .inconsistent("a check that needs a higher feature level")
+        }
         guard state.featureLevel >= ScheduleLimits.featureLevel || ConsulSpace(of: node.body.bytes) != .schedule else {
             throw .inconsistent("a schedule that needs a higher feature level")
         }

@@ -14,7 +14,9 @@ package struct CheckRequest: Codable, Equatable, Sendable {
     package var timeout: String?
     package var fall: Int?
     package var rise: Int?
+    package var warn: Int?
     package var method: String?
+    package var body: String?
     package var headers: [String: String]?
     package var tls: Bool?
     package var tlsServerName: String?
@@ -24,7 +26,7 @@ package struct CheckRequest: Codable, Equatable, Sendable {
     package init(name: String) { self.name = name }
 
     enum CodingKeys: String, CodingKey, CaseIterable {
-        case name, status, tcp, http, grpc, report, interval, timeout, fall, rise, method, headers, tls, ttl
+        case name, status, tcp, http, grpc, report, interval, timeout, fall, rise, warn, method, body, headers, tls, ttl
         case tlsServerName = "tls_server_name"
         case tlsVerify = "tls_verify"
     }
@@ -49,12 +51,20 @@ package struct CheckRequest: Codable, Equatable, Sendable {
             intervalMilliseconds: try DurationText.milliseconds(
                 interval, of: "interval", in: HealthLimits.intervalMilliseconds)
                 ?? HealthLimits.defaultIntervalMilliseconds,
-            fall: fall ?? HealthLimits.defaultFall, rise: rise ?? HealthLimits.defaultRise)
+            fall: fall ?? HealthLimits.defaultFall, rise: rise ?? HealthLimits.defaultRise, warn: warn)
         let rounds = HealthLimits.rounds
         for (member, count) in [("fall", schedule.fall), ("rise", schedule.rise)] where !rounds.contains(count) {
             throw Problem(.invalidRequest, "\(member) must be from \(rounds.lowerBound) to \(rounds.upperBound)")
         }
-        return CheckDefinition(name: name, source: .probed(try probe(), schedule), initialStatus: initial)
+        guard warn.map((1..<schedule.fall).contains) ?? true else {
+            throw Problem(.invalidRequest, "warn must be at least 1, and less than fall")
+        }
+        let check = CheckDefinition(name: name, source: .probed(try probe(), schedule), initialStatus: initial)
+        guard check.isWellFormed else {
+            let limit = HealthLimits.extendedCheckBytesMax >> 10
+            throw Problem(.invalidRequest, "body, http and headers may have \(limit) KiB together")
+        }
+        return check
     }
 
     private func refuseMisplacedMembers() throws(Problem) {
@@ -67,6 +77,8 @@ package struct CheckRequest: Codable, Equatable, Sendable {
         try refuse("timeout", if: timeout != nil, unless: isProbed, probed)
         try refuse("fall", if: fall != nil, unless: isProbed, probed)
         try refuse("rise", if: rise != nil, unless: isProbed, probed)
+        try refuse("warn", if: warn != nil, unless: isProbed, probed)
+        try refuse("body", if: body != nil, unless: http != nil, "http checks")
         try refuse("method", if: method != nil, unless: http != nil, "http checks")
         try refuse("headers", if: headers != nil, unless: http != nil, "http checks")
         try refuse("tls", if: tls != nil, unless: grpc != nil, "grpc checks; an http check takes an https URL")
@@ -85,11 +97,9 @@ package struct CheckRequest: Codable, Equatable, Sendable {
         let security = Probe.TLS(serverName: tlsServerName, verifies: tlsVerify ?? true)
         if let grpc { return try Probe(grpc: grpc, tls: tls == true ? security : nil, timeoutMilliseconds: timeout) }
         guard let http else { return try Probe(tcp: tcp ?? "", timeoutMilliseconds: timeout) }
-        guard method == nil || method == "GET" || method == "HEAD" else {
-            throw Problem(.invalidRequest, "method must be GET or HEAD")
-        }
         return try Probe(
-            http: http, isHead: method == "HEAD", headers: headers ?? [:], tls: security, timeoutMilliseconds: timeout)
+            http: http, method: method ?? "GET", headers: headers ?? [:], body: body ?? "", tls: security,
+            timeoutMilliseconds: timeout)
     }
 }
 

@@ -15,7 +15,7 @@ extension Probe {
     /// Parses `http[s]://HOST[:PORT][/PATH][?QUERY]`.
     /// - Parameter tls: applies if the scheme is `https`.
     package init(
-        http url: String, isHead: Bool = false, headers: [String: String] = [:], tls: TLS = TLS(),
+        http url: String, method: String = "GET", headers: [String: String] = [:], body: String = "", tls: TLS = TLS(),
         timeoutMilliseconds: UInt64
     ) throws(Problem) {
         let form = "http must be a URL like http://HOST:PORT/PATH or https://HOST/PATH"
@@ -27,6 +27,7 @@ extension Probe {
                 "http must have at most \(HealthLimits.probeTextBytesMax) visible ASCII characters and no #; "
                     + "percent-encode the others")
         }
+        guard Probe.isToken(method) else { throw Problem(.invalidRequest, "method must be one word, such as POST") }
         let rest = Array(url.utf8).dropFirst(isSecure ? 8 : 7)
         let authority = rest.prefix { $0 != UInt8(ascii: "/") && $0 != UInt8(ascii: "?") }
         guard !authority.contains(UInt8(ascii: "@")) else {
@@ -36,7 +37,8 @@ extension Probe {
         let path = rest[authority.endIndex...]
         let target = (path.first == UInt8(ascii: "/") ? "" : "/") + String(decoding: path, as: UTF8.self)
         self.init(
-            kind: .http(isHead: isHead, target: target, headers: try Probe.headers(headers)), host: host, port: port,
+            kind: .http(method: method, target: target, headers: try Probe.headers(headers), body: body), host: host,
+            port: port,
             tls: isSecure ? tls : nil, timeoutMilliseconds: timeoutMilliseconds)
     }
 
@@ -63,12 +65,12 @@ extension Probe {
         }
     }
 
-    /// The target without its headers and query, which is all that may be shown of it.
+    /// The target without its headers, body and query, which is all that may be shown of it.
     package var shownTarget: String {
         let authority = AuthorityText.text(address: host, port: port)
         switch kind {
         case .tcp: return authority
-        case .http(_, let target, _):
+        case .http(_, let target, _, _):
             let path = String(decoding: target.utf8.prefix { $0 != UInt8(ascii: "?") }, as: UTF8.self)
             return "\(tls == nil ? "http" : "https")://\(authority)\(path)"
         case .grpc(let service): return service.isEmpty ? authority : "\(authority)/\(service)"

@@ -49,7 +49,8 @@ package enum URLComponent {
         return fields
     }
 
-    private static func decode(_ text: ArraySlice<UInt8>) -> [UInt8]? {
+    /// A `+` stands for a space. Returns `nil` if the text is malformed.
+    package static func decode(_ text: ArraySlice<UInt8>) -> [UInt8]? {
         var bytes: [UInt8] = []
         bytes.reserveCapacity(text.count)
         var rest = text

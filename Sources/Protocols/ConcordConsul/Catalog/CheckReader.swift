@@ -83,17 +83,16 @@ struct CheckReader {
         try fields.refuseOtherScopes()
         if fields.isSet("TCP"), fields.isSet("TCPUseTLS") { throw .unsupported("TCPUseTLS; use an HTTP or gRPC check") }
         if fields.isSet("HTTP"), fields.isSet("DisableRedirects") { throw .unsupported("DisableRedirects") }
-        let warning: Int = try fields.number("FailuresBeforeWarning")
-        guard warning > 0, warning < (try fields.number("FailuresBeforeCritical")) else { return }
-        throw .unsupported("a FailuresBeforeWarning below FailuresBeforeCritical")
     }
 
     private func schedule() throws(ConsulReply) -> ProbeSchedule {
-        ProbeSchedule(
+        let fall: Int = max(try fields.number("FailuresBeforeCritical"), 1)
+        let warn: Int = try fields.number("FailuresBeforeWarning")
+        return ProbeSchedule(
             intervalMilliseconds: max(
                 try fields.milliseconds("Interval"), HealthLimits.intervalMilliseconds.lowerBound),
-            fall: max(try fields.number("FailuresBeforeCritical"), 1),
-            rise: max(try fields.number("SuccessBeforePassing"), 1))
+            fall: fall, rise: max(try fields.number("SuccessBeforePassing"), 1),
+            warn: (1..<fall).contains(warn) ? warn : nil)
     }
 
     /// Returns the program of a script check, or `nil` for any other check.
@@ -117,11 +116,14 @@ struct CheckReader {
             throw ConsulReply(400, "Status for checks must be 'passing', 'warning' or 'critical'")
         }
         var check = CheckDefinition(name: CheckReader.name(of: id).text, source: source, initialStatus: status)
-        guard check.isWellFormed else {
-            throw ConsulReply(400, "Invalid check: a TTL may be 24h at most, an Interval 1h, and a count of results 16")
-        }
         let label: GoJSON = ["ID": GoJSON(id), "Name": GoJSON(title), "Notes": GoJSON(try fields.bytes("Notes"))]
         check.label = try label.adding(shown).stored(as: "the check", bytesMax: ConsulLimits.documentBytesMax / 4)
+        guard check.isWellFormed else {
+            throw ConsulReply(
+                400,
+                "Invalid check: a TTL may be 8760h at most, an Interval 1h, a count of results 16, and a check with a "
+                    + "Body \(HealthLimits.extendedCheckBytesMax >> 10) KiB")
+        }
         registration.checks.removeAll { $0.name == check.name }
         registration.checks.append(check)
         guard registration.checks.count <= HealthLimits.checksPerInstanceMax else { throw .tooManyChecks }
@@ -149,10 +151,7 @@ struct CheckReader {
     private func givenProbe() throws(ConsulReply) -> Probe? {
         let targets = try ["HTTP", "TCP", "GRPC"].map(fields.bytes).map(CheckReader.normalized)
         guard let kind = targets.firstIndex(where: { !$0.isEmpty }) else { return nil }
-        let method = try fields.first("Method")?.text ?? "GET"
-        guard kind != 0 || ["GET", "HEAD"].contains(method) && !fields.isSet("Body") else {
-            throw .unsupported("HTTP checks with a body, or with other methods than GET and HEAD")
-        }
+        let (method, body) = (try fields.first("Method")?.text ?? "GET", try fields.bytes("Body").text)
         let (asked, limits) = (try fields.milliseconds("Timeout"), HealthLimits.timeoutMilliseconds)
         let timeout = min(max(asked == 0 ? 10_000 : asked, limits.lowerBound), limits.upperBound)
         let serverName = try fields.first("TLSServerName")?.text
@@ -162,18 +161,37 @@ struct CheckReader {
         for (name, values) in try fields.map("Header") {
             headers[name] = try Fields(["Header": values]).strings("Header").map(\.text).joined(separator: ", ")
         }
+        let url = kind == 0 ? try CheckReader.movingUser(from: targets[0], to: &headers) : ""
         do {
             return switch kind {
             case 0:
                 try Probe(
-                    http: targets[0], isHead: method == "HEAD", headers: headers, tls: tls, timeoutMilliseconds: timeout
-                )
+                    http: url, method: method, headers: headers, body: body, tls: tls, timeoutMilliseconds: timeout)
             case 1: try Probe(tcp: targets[1], timeoutMilliseconds: timeout)
             default: try Probe(grpc: targets[2], tls: usesTLS ? tls : nil, timeoutMilliseconds: timeout)
             }
         } catch {
             throw ConsulReply(400, "Invalid check: \(error.detail)")
         }
+    }
+
+    /// Returns the URL without `user:password@`, which becomes a header and is therefore never shown. As in Go, a given
+    /// `Authorization` wins.
+    private static func movingUser(from url: String, to headers: inout [String: String]) throws(ConsulReply) -> String {
+        let bytes = Array(url.utf8)
+        let scheme = bytes.prefix { $0 != UInt8(ascii: "/") }
+        guard bytes[scheme.endIndex...].starts(with: "//".utf8) else { return url }
+        let authority = bytes[(scheme.endIndex + 2)...].prefix { !"/?#".utf8.contains($0) }
+        guard let sign = authority.lastIndex(of: UInt8(ascii: "@")) else { return url }
+        let given = Array(authority[..<sign])
+        guard let user = URLComponent.decode(given.escaping("+")[...]) else {
+            throw ConsulReply(400, "Invalid check: the user or password in HTTP has a bad percent-encoding")
+        }
+        if !headers.keys.contains(where: { $0.lowercased() == "authorization" }) {
+            let colon = UInt8(ascii: ":")
+            headers["Authorization"] = "Basic " + Base64.encode(given.contains(colon) ? user : user + [colon]).text
+        }
+        return Array(bytes[..<authority.startIndex] + bytes[(sign + 1)...]).text
     }
 
     /// Go also takes an IPv4 address in brackets, as Fabio sends it, and a port without a host.
@@ -190,12 +208,13 @@ struct CheckReader {
 extension Probe {
     /// Lets an HTTP probe go on naming its host, whatever address it is sent to.
     fileprivate mutating func keepHostHeader() {
-        guard case .http(let isHead, let target, let headers) = kind, headers.count < HealthLimits.headersMax,
+        guard case .http(let method, let target, let headers, let body) = kind, headers.count < HealthLimits.headersMax,
             !headers.contains(where: { $0.name.lowercased() == "host" })
         else { return }
         let authority = AuthorityText.text(address: host, port: port)
         let value = port == (tls == nil ? 80 : 443) ? String(authority.dropLast(":\(port)".count)) : authority
-        kind = .http(isHead: isHead, target: target, headers: headers + [Header(name: "Host", value: value)])
+        kind = .http(
+            method: method, target: target, headers: headers + [Header(name: "Host", value: value)], body: body)
     }
 }
 

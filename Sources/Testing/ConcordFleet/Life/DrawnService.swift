@@ -79,7 +79,7 @@ struct DrawnCheck: Equatable {
             let headers = [Probe.Header(name: "x-key", value: "k")]
             let kinds: [Kind: Probe.Kind] = [
                 .tcp: .tcp, .grpc: .grpc(service: "orders"),
-                .http: .http(isHead: isVariant, target: "/up?deep=1", headers: headers),
+                .http: .http(method: isVariant ? "HEAD" : "GET", target: "/up?deep=1", headers: headers),
             ]
             let tls = isVariant && kind != .tcp ? Probe.TLS(serverName: "inner.example", verifies: false) : nil
             return probe.kind == kinds[kind] && probe.tls == tls && !probe.acceptsRefusal

@@ -179,15 +179,19 @@ extension RequestGenerator {
     /// No member has its default value, so two checks are the same only if they are written in the same way.
     private func check(_ name: String) -> JSON {
         let common: JSON = ["name": name, "status": maybe(60, pick(["passing", "passing", "warning", "failing"]))]
-        guard name == "d", chance(60) else { return common + ["report": true, "ttl": maybe(40, "1s")] }
+        guard name == "d", chance(60) else {
+            return common + ["report": true, "ttl": maybe(45, pick(["1s", "1s", "1s", "26h"]))]
+        }
         let schedule: JSON = [
             "interval": maybe(30, "1h"), "timeout": maybe(30, "1m"), "fall": maybe(30, 16), "rise": maybe(30, 16),
+            "warn": maybe(30, 2),
         ]
         let tls: JSON = ["tls_server_name": maybe(50, "db.example"), "tls_verify": maybe(50, false)]
         let targets: [JSON] = [
             ["tcp": "10.1.0.1:80"], ["grpc": "10.1.0.1:80/health"], ["grpc": "10.1.0.1:80", "tls": true] + tls,
             [
-                "http": "https://10.1.0.1:81/up?key=1", "method": maybe(50, "HEAD"),
+                "http": "https://10.1.0.1:81/up?key=1", "method": maybe(50, pick(["HEAD", "POST"])),
+                "body": maybe(30, "ping"),
                 "headers": maybe(50, ["X-Key": "1"] as JSON),
             ] + tls,
         ]

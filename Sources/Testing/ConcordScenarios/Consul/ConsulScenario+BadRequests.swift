@@ -97,12 +97,11 @@ extension ConsulScenario {
         Status for checks|"TTL":"1h","Status":"fine"
         decode failed|"TTL":true
         "Stats" is unknown|"TTL":"1h","Stats":"passing"
-        with a body|"HTTP":"http://h","Body":"x"
-        other methods|"HTTP":"http://h","Method":"POST"
+        method must be one word|"HTTP":"http://h","Method":"GET /"
+        bad percent-encoding|"HTTP":"http://u:%@h"
         Invalid check: tcp|"TCP":"h","Interval":"1s"
         TCPUseTLS|"TCP":"h:1","Interval":"1s","TCPUseTLS":true
         DisableRedirects|"HTTP":"http://h","Interval":"1s","DisableRedirects":true
-        FailuresBeforeWarning|"TCP":"h:1","Interval":"1s","FailuresBeforeWarning":1,"FailuresBeforeCritical":2
         Invalid check|"TCP":"h:1"
         Invalid check|"TCP":"h:1","Interval":"1s","TTL":"1s"
         """#)

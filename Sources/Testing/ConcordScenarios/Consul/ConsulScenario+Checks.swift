@@ -41,7 +41,7 @@ extension ConsulScenario {
             given.removeAfter = milliseconds
         }
         guard chance(35) else {
-            let hours = pick(UInt64(2), 2, 2, 24)
+            let hours = pick(UInt64(2), 2, 24, 26)
             given.fields = given.fields + pick(["TTL": "\(hours)h"], ["TTL": hours * 3_600_000_000_000])
             given.check.source = .reported(ttlMilliseconds: hours * 3_600_000)
             return given
@@ -49,15 +49,19 @@ extension ConsulScenario {
         var (fields, probe, target) = drawProbe()
         let timeout = pick((nil, UInt64(10_000)), ("1ms", 50), ("3s", 3000), ("2m", 60_000))
         let (interval, fall, rise) = (pick(("1ms", UInt64(1000)), ("1h", 3_600_000)), pick(nil, 0, 16), pick(nil, 2))
+        let warn = pick(nil, 0, 15, 16)
         probe.timeoutMilliseconds = timeout.1
         fields =
             fields + [
                 "Timeout": timeout.0, "Interval": interval.0, "FailuresBeforeCritical": fall,
-                "SuccessBeforePassing": rise,
+                "SuccessBeforePassing": rise, "FailuresBeforeWarning": warn,
             ]
         given.fields = given.fields + fields
         given.check.source = .probed(
-            probe, ProbeSchedule(intervalMilliseconds: interval.1, fall: max(fall ?? 1, 1), rise: rise ?? 1))
+            probe,
+            ProbeSchedule(
+                intervalMilliseconds: interval.1, fall: max(fall ?? 1, 1), rise: rise ?? 1,
+                warn: fall == 16 && warn == 15 ? 15 : nil))
         given.check.type = target.hasPrefix("http") ? "http" : probe.kind == .tcp ? "tcp" : "grpc"
         given.target = target
         given.isAllowed = mayProbe(probe.host)
@@ -80,12 +84,14 @@ extension ConsulScenario {
         var probe = Probe(kind: .tcp, host: host, port: 81, tls: usesTLS ? tls : nil, timeoutMilliseconds: 0)
         switch random.below(3) {
         case 0:
-            let (scheme, method) = (usesTLS ? "https://" : "http://", pick(nil, "GET", "HEAD"))
+            let (scheme, method) = (usesTLS ? "https://" : "http://", pick(nil, "GET", "HEAD", "POST"))
+            let (body, user) = (pick(nil, nil, "ping"), name == "db.example" ? "me:p%40s+@" : "")
             var headers = [Probe.Header(name: "X-Role", value: "a, b")]
+            if !user.isEmpty { headers.insert(Probe.Header(name: "Authorization", value: "Basic bWU6cEBzKw=="), at: 0) }
             if isLocal { headers.append(Probe.Header(name: "Host", value: written + ":81")) }
-            probe.kind = .http(isHead: method == "HEAD", target: "/up?key=1", headers: headers)
+            probe.kind = .http(method: method ?? "GET", target: "/up?key=1", headers: headers, body: body ?? "")
             let own: Document = [
-                "HTTP": scheme + written + ":81/up?key=1", "Method": method,
+                "HTTP": "\(scheme)\(user)\(written):81/up?key=1", "Method": method, "Body": body,
                 "Header": ["X-Role": ["a", "b"]] as Document,
             ]
             return (common + own, probe, scheme + shown + "/up")

@@ -51,7 +51,7 @@ extension ConsulScenario {
             ("bytes at most", { #""Name":"\#(self.letters(255 + $0))""# }),
             ("8 checks", { #""Checks":[\#(list(8 + $0) { _ in #"{"TTL":"1h"}"# })]"# }),
             ("control characters", { #""Check":{"TTL":"1h","CheckID":"\#(self.letters(1024 + $0))"}"# }),
-            ("24h at most", { #""Check":{"TTL":"24h\#($0)ns"}"# }),
+            ("8760h at most", { #""Check":{"TTL":"8760h\#($0)ms"}"# }),
             ("nested", { nested(14 + $0, "[", "]") }), ("nested", { nested(14 + $0, #"{"a":"#, "}") }),
             ("Interval 1h", { #""Check":{"TCP":"h:1","Interval":"1h\#($0)ms"}"# }),
             ("results 16", { #""Check":{"TCP":"h:1","Interval":"1h","SuccessBeforePassing":\#(16 + $0)}"# }),

@@ -134,7 +134,7 @@ struct HealthWorkload {
     private mutating func drawSource(_ name: String, of number: Int) -> CheckDefinition.Source {
         guard name != "r" else { return .reported(ttlMilliseconds: random.draw(from: [nil, 1000, 1000, 1500])) }
         let probe = Probe(
-            kind: random.draw(from: [.tcp, .grpc(service: ""), .http(isHead: false, target: "/", headers: [])]),
+            kind: random.draw(from: [.tcp, .grpc(service: ""), .http(method: "GET", target: "/", headers: [])]),
             host: "\(name)\(number)", port: UInt16(number + 1),
             timeoutMilliseconds: random.draw(from: [50, 50, 200, 600]))
         let schedule = ProbeSchedule(

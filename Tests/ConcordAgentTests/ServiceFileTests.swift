@@ -100,7 +100,8 @@ private struct Folder {
     }
 
     @Test(arguments: [
-        ("{\n\"service\": {\n\"name\": web}}", 3, "expected"), ("{\n\n\"datacenter\": \"dc1\"}", 3, "flags"),
+        ("{\n\"service\": {\n\"name\": web}}", 3, "expected"), ("{\n\n\"servise\": {}}", 3, "no service"),
+        ("\nwatches = []", 2, "consul watch"),
         ("{\"services\": [\n{\"name\": \"a\"},\n{\"port\": 1}]}", 3, "Missing service name"),
         ("{\"service\": \"a\",\n\"port\": 1\n\"tags\": []}", 3, "expected"),
         ("{\"service\": {\"name\": \"a\",\n\"chek\": {}}}", 2, "chek"),
@@ -233,9 +234,14 @@ private struct Folder {
         }
     }
 
-    @Test func `Consul's own settings in the folder hold nothing back`() {
+    @Test func `the settings of Consul's agent are ignored, also beside a service`() {
+        let folder = Folder(["b.hcl": "node_name = \"n\"\n\(web)\nports { dns = 53 }", "consul.hcl": "server = false"])
+        #expect(folder.complaints == [] && folder.bodies == Folder(["b.hcl": web]).bodies)
+    }
+
+    @Test func `refused settings in the folder hold nothing back`() {
         let folder = Folder(
-            ["b.hcl": web, "consul.hcl": "server = false"], after: Folder(["b.hcl": web, "c.hcl": disk]))
+            ["b.hcl": web, "consul.hcl": "connect { enabled = true }"], after: Folder(["b.hcl": web, "c.hcl": disk]))
         #expect(folder.complaints.count == 1 && folder.filed.isComplete && folder.checks == [["service:web"]])
     }
 

@@ -1,4 +1,5 @@
 import ConcordAPI
+import ConcordConsul
 package import ConcordModel
 
 /// A file as it was found on the disk.
@@ -105,7 +106,7 @@ package struct ServiceFile: Sendable {
                 case "service", "services":
                     for service in value.elements { add(service: service, in: saved.path, machine) }
                 case "check", "checks": for check in value.elements { add(check: check, machine) }
-                default: refuse(setting: name, value)
+                default: if !KnownMembers.agentSettings.contains(name) { refuse(setting: name, value) }
                 }
             }
         } catch {
@@ -144,11 +145,13 @@ package struct ServiceFile: Sendable {
     private mutating func refuse(setting name: String, _ value: FileValue) {
         let key = FileValue.key(name)
         let reason =
-            ["kind", "connect", "configentries"].contains(key)
-            ? "\(name.quoted) belongs to the service mesh, which Concord does not support"
-            : "\(name.quoted) is no service or check; the agent's settings are flags"
-        refuse(FileFault(line: value.line, reason: reason))
-        // Consul's own settings often share the folder. Unlike them, this looks like a misspelt service or check.
+            switch key {
+            case "kind", "connect", "configentries": "belongs to the service mesh, which Concord does not support"
+            case "watches": "is not run by Concord's agent; use consul watch"
+            default: "is no service, check or setting of Consul's agent"
+            }
+        refuse(FileFault(line: value.line, reason: "\(name.quoted) \(reason)"))
+        // Unlike another setting, this looks like a misspelt service or check.
         guard key == "port" || value.elements.contains(where: { $0["name"] != nil || $0["id"] != nil }) else { return }
         mayLackServices = true
         mayLackChecks = true

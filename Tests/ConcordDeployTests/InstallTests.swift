@@ -84,26 +84,4 @@ import Testing
         cluster.facts.objections[.certificateDefect(file: file, address: "10.0.0.1")] = "IP address mismatch"
         #expect(cluster.refusal(.installFiles("a")).hasSuffix("IP address mismatch"))
     }
-
-    @Test(arguments: ["a.env", "pki/members/a/server.key"])
-    func `an older copy of the directory rolls nothing back, but the newest may`(file: String) throws {
-        var cluster = try Rehearsal()
-        var older = cluster
-        cluster[file]? += "CONCORD_HEARTBEAT=1s\n"
-        try cluster.run(.install([], isForced: false))
-        older.facts.machines = cluster.facts.machines
-        #expect(older.refusal(.installFiles("a")).contains("another copy of this directory"))
-        #expect(older.refusal(.installFiles("a", isForced: true)) == "")
-        #expect(older.refusal(.installFiles("b")) == "")
-        cluster[file] = older[file]
-        #expect(cluster.refusal(.installFiles("a")) == "")
-    }
-
-    @Test func `a directory and machines without a record of installations are accepted`() throws {
-        var cluster = try Rehearsal()
-        cluster["installed"] = nil
-        cluster.change("a") { $0.files[".installed.id"] = nil }
-        try cluster.run(.set(["CONCORD_AUDIT_LOG=/log"]))
-        #expect(cluster.refusal(.installFiles("a")) == "")
-    }
 }

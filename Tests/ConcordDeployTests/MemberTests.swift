@@ -83,7 +83,7 @@ import Testing
         cluster.change("a") { $0.state = .running }
         cluster.change("c") { $0.state = .running }
         older.facts.machines = cluster.facts.machines
-        #expect(older.refusal(.clearAll(discards: true)).hasPrefix("a has the data of cluster 22"))
+        #expect(older.refusal(.clearAll(discards: true)).hasPrefix("another copy of this directory"))
         #expect(cluster.refusal(.clearAll(discards: false)) == "")
     }
 
@@ -107,9 +107,8 @@ import Testing
         let words = "restore --from - --name a --peer-listen 10.0.0.1:7401 --take-over"
         let command = MachineCommand(words.split(separator: " ").map(String.init), data: "/var/lib/concord")
         #expect(
-            try cluster.plan(.restore("a", backup: "file", flags: ["--take-over"])) == [
-                .restore(command, on: "a", backup: "file")
-            ])
+            try cluster.plan(.restore("a", backup: "file", flags: ["--take-over"])).first
+                == .restore(command, on: "a", backup: "file"))
     }
 
     @Test func `a restore reads the cleared data only if it is of the backup's family`()

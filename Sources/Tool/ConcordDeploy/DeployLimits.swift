@@ -8,8 +8,8 @@ package enum DeployLimits {
 
     /// Settings, keys and reports take a few kilobytes, so a larger file is the wrong one.
     static let fileBytesMax = 1 << 20
-    /// The file `installed` needs only each machine's last success, which this many later attempts would push out.
-    static let installationsMax = 1000
+    /// A machine that is out of reach for this many changes is taken for one of another copy of the directory.
+    static let versionsMax = 5000
 
     /// A member that the leader has not heard from for this long has missed 40 heartbeats at the default interval.
     static let silentMilliseconds: UInt64 = 2000

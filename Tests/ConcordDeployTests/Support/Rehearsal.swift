@@ -98,7 +98,7 @@ struct Rehearsal {
         case .issueCertificates(let name, let host):
             self["pki/members/\(name)/server.key"] = "key of \(name) for \(host)"
             self["pki/members/\(name)/peer-ca.crt"] = Self.authorities("old")
-        case .run(let command, let name, _):
+        case .run(let command, let name, _), .attempt(let command, let name, _):
             change(name) { machine in
                 machine.files.merge(command.files) { $1 }
                 if command.words[0] == "install" { machine.files[".installed.env"] = command.files["concord.env"] }
@@ -110,10 +110,11 @@ struct Rehearsal {
 }
 
 extension [DeployStep] {
-    /// What happens on the machines, as in `a restart`.
+    /// What happens on the machines, as in `a restart`, apart from getting the directory's version.
     var calls: [String] {
         compactMap { step in
             switch step {
+            case .attempt(let command, _, _) where command.words == ["configure"]: nil
             case .run(let command, let name, _), .attempt(let command, let name, _): "\(name) \(command.words[0])"
             case .installPackage(let name): "\(name) package"
             default: nil

@@ -4,6 +4,8 @@ import Foundation
 package struct AdminDirectory: Sendable {
     /// Their `.env` files have other uses.
     static let reservedNames = ["admin", "agent", "backup"]
+    /// What machines get besides each member's settings and certificates.
+    static let sharedFiles = ["cluster.secret", "previous.secret", "backup.env", "backup.token"]
 
     /// The full path.
     package let path: String
@@ -17,10 +19,7 @@ package struct AdminDirectory: Sendable {
 
     /// Whether a plan needs more of the file than its name.
     static func isRead(_ file: String) -> Bool {
-        let known = [
-            "cluster.secret", "previous.secret", "admin.token", "join.token", "backup.token", "backup.machine",
-            "installed",
-        ]
+        let known = sharedFiles + ["admin.token", "join.token", "backup.machine", "installed"]
         return known.contains(file) || file.hasPrefix("pki/members/") || isEdited(file)
     }
 

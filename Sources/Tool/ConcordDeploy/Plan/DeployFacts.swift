@@ -51,6 +51,7 @@ package struct MachineFacts: Sendable {
     }
 
     package static let defaultData = "/var/lib/concord"
+    static let versionFile = ".installed.id"
 
     package var state: State
     /// Some of the files in /etc/concord, by their paths below it.
@@ -63,8 +64,8 @@ package struct MachineFacts: Sendable {
 
     var hasData: Bool { state == .stopped || state == .running }
 
-    /// Identifies the files that were installed last.
-    var installation: String? { files[".installed.id"].map { String(decoding: $0, as: UTF8.self) } }
+    /// The version of the directory that has last changed the cluster, as far as this machine knows.
+    var version: String? { files[Self.versionFile].map { String(decoding: $0, as: UTF8.self) } }
 
     /// - Parameter name: the member, for the refusal of a file that cannot be read.
     func settings(of name: String, file: String = "concord.env") throws(DeployStop) -> SettingsFile {
@@ -136,7 +137,14 @@ package struct StoredPosition: Sendable {
 
     /// Whether both are of one cluster, or of clusters that have taken over from one.
     func isRelative(of other: StoredPosition) -> Bool {
-        guard let one = UInt128(cluster, radix: 16), let other = UInt128(other.cluster, radix: 16) else { return false }
-        return ClusterLineage(one).isRelative(of: ClusterLineage(other))
+        guard let other = ClusterLineage(text: other.cluster) else { return false }
+        return ClusterLineage(text: cluster)?.isRelative(of: other) == true
+    }
+}
+
+extension ClusterLineage {
+    init?(text: String?) {
+        guard let id = text.flatMap({ UInt128($0, radix: 16) }) else { return nil }
+        self.init(id)
     }
 }

@@ -90,12 +90,6 @@ extension DeployPlan {
         }
         write("restored", Array(text.utf8))
 
-        var installed = try machine(name).settings(of: name)
-        for variable in ["CONCORD_CLUSTER", "CONCORD_JOIN", "CONCORD_JOIN_TOKEN_FILE"] { installed[variable] = nil }
-        installed["CONCORD_CLUSTER_ID"] = id
-        let files = recorded(["concord.env": installed.bytesForSystemd])
-        steps.append(.run(MachineCommand(["configure"], files: files), on: name))
-
         let join = try endpoints(of: [name])
         for member in names {
             let isObserver = report.observers.contains(member) && member != name
@@ -117,6 +111,13 @@ extension DeployPlan {
             }
         }
         try writeEndpoints()
+
+        var installed = try machine(name).settings(of: name)
+        for variable in ["CONCORD_CLUSTER", "CONCORD_JOIN", "CONCORD_JOIN_TOKEN_FILE"] { installed[variable] = nil }
+        installed["CONCORD_CLUSTER_ID"] = id
+        let files = versioned(["concord.env": installed.bytesForSystemd])
+        steps.append(.run(MachineCommand(["configure"], files: files), on: name))
+
         let lines = text.split(separator: "\n")
         steps.append(.say((lines.prefix(5) + lines.filter { $0.hasPrefix("Revoked") }).joined(separator: "\n")))
     }

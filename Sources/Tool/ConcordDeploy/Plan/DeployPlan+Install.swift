@@ -1,5 +1,3 @@
-import ConcordAPI
-import ConcordLinux
 import ConcordText
 import Foundation
 
@@ -35,12 +33,12 @@ extension DeployPlan {
             if target.hasData {
                 try checkIdentity(of: name, target, files)
                 try checkDataDirectory(of: name, target)
-                try checkAge(of: name, target, files)
             }
+            if let objection = try objection(toOwning: name, target) { throw refusal(name, objection) }
             try checkOwnSettings(of: name, target)
             try checkPeers(of: name, target, files)
         }
-        let command = MachineCommand(["install", "-"] + (isForced ? ["--force"] : []), files: recorded(files))
+        let command = MachineCommand(["install", "-"] + (isForced ? ["--force"] : []), files: versioned(files))
         steps.append(.run(command, on: name, isQuiet: isQuiet))
     }
 
@@ -62,38 +60,6 @@ extension DeployPlan {
 
     private func refusal(_ name: String, _ reason: String) -> DeployStop {
         .refusedFor(name, "\(reason). Nothing was installed")
-    }
-
-    // MARK: Older copies of the directory
-
-    /// Adds the digest of the files to them, and to the file `installed`. That is written first, so this directory
-    /// knows every digest that it has put on a machine, and an older copy of it does not.
-    mutating func recorded(_ files: [String: [UInt8]]) -> [String: [UInt8]] {
-        let digest = Self.digest(of: files)
-        let earlier = directory.words(of: "installed")
-        if !earlier.contains(digest) {
-            let kept = earlier.suffix(DeployLimits.installationsMax - 1) + [digest]
-            write("installed", kept.flatMap { Array("\($0)\n".utf8) })
-        }
-        return files.merging([".installed.id": Array(digest.utf8)]) { $1 }
-    }
-
-    private static func digest(of files: [String: [UInt8]]) -> String {
-        TokenText.secret(of: HMACSHA256.tag(of: MachineProtocol.encode(files), key: Array("installed".utf8)))
-    }
-
-    func isInstalledFromHere(_ machine: MachineFacts) -> Bool {
-        machine.installation.map { directory.words(of: "installed").contains($0) } ?? false
-    }
-
-    private func checkAge(of name: String, _ machine: MachineFacts, _ files: [String: [UInt8]]) throws(DeployStop) {
-        guard let last = machine.installation, last != Self.digest(of: files), !isInstalledFromHere(machine) else {
-            return
-        }
-        throw refusal(
-            name,
-            "its files came from another copy of this directory, so this one may be out of date. Use the newest "
-                + "copy, or 'install --force'")
     }
 
     // MARK: The machine's identity and settings
@@ -198,12 +164,11 @@ extension DeployPlan {
 
     /// The first certificate of an authority's file is the one that signs.
     private static func trusts(_ trusting: [UInt8], signerOf signing: [UInt8]) -> Bool {
-        func certificates(_ file: [UInt8]) -> [String] {
-            let text = String(decoding: file.filter { $0 > UInt8(ascii: " ") }, as: UTF8.self)
-            return text.components(separatedBy: "BEGINCERTIFICATE-----").dropFirst().map {
-                String($0.prefix { $0 != "-" })
-            }
-        }
-        return certificates(signing).first.map { certificates(trusting).contains($0) } ?? false
+        certificates(in: signing).first.map { certificates(in: trusting).contains($0) } ?? false
+    }
+
+    static func certificates(in file: [UInt8]) -> [String] {
+        let text = String(decoding: file.filter { $0 > UInt8(ascii: " ") }, as: UTF8.self)
+        return text.components(separatedBy: "BEGINCERTIFICATE-----").dropFirst().map { String($0.prefix { $0 != "-" }) }
     }
 }

@@ -14,7 +14,11 @@ package struct DeployPlan {
         } else if plan.members.isEmpty || facts.directory.files["admin.env"] == nil {
             throw .refused("there is no cluster in \(facts.directory.path): change to its directory, or see 'init'")
         }
-        try plan.plan(stage)
+        if stage.needsOwnership {
+            try plan.asOwner { (plan) throws(DeployStop) in try plan.plan(stage) }
+        } else {
+            try plan.plan(stage)
+        }
         return plan.steps
     }
 
@@ -56,6 +60,7 @@ package struct DeployPlan {
             steps += [.next(.restart([])), .delete("previous.secret")]
         case .installBackups(let name, let target, let recipient):
             try installBackups(name, target: target, recipient: recipient)
+        case .mark(let names): try mark(names)
         }
     }
 

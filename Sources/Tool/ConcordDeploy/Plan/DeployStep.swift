@@ -29,6 +29,21 @@ package enum DeployStage: Equatable, Sendable {
     case recordRestore(String, report: String)
     case dropPreviousSecret
     case installBackups(String, target: String, recipient: String?)
+    /// Gives the directory's version to these members' machines.
+    case mark([String])
+
+    /// Whether it is a command that only the newest copy of the directory may give.
+    var needsOwnership: Bool {
+        switch self {
+        case .install(_, let isForced): !isForced
+        case .start, .restart, .upgrade, .disk, .add, .replace, .remove, .clear, .clearAll, .restore, .newSecret,
+            .backUp:
+            true
+        case .initialize, .set, .installFiles, .recordClusterID, .join, .awaitReady, .finishStart, .awaitMayStop,
+            .clearMachine, .retire, .recordRestore, .dropPreviousSecret, .installBackups, .mark:
+            false
+        }
+    }
 }
 
 /// One effect. Steps run in order, and the first that fails ends the command.

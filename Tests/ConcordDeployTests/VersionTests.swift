@@ -6,6 +6,7 @@ import Testing
     private static let commands: [DeployStage] = [
         .install([], isForced: false), .install(["a"], isForced: false), .start(["a"]), .restart(["a"]), .upgrade([]),
         .disk("/dev/x", ["a"]), .add("e=10.0.0.5", isObserver: false), .replace("a=10.0.0.1"), .remove("a"),
+        .move(["a=10.0.1.1"]),
         .clear("a", discards: true), .clearAll(discards: true), .restore("a", backup: nil, flags: []), .newSecret,
         .backUp("a", target: "/mnt", recipient: nil),
     ]

@@ -148,7 +148,11 @@ DEPLOYMENT = RESTORES | {
         "add d=": Rule(before="machine d 10.0.0.4"),
         "member list": MEMBERS,
         "remove d": NUMBERS,
-        "--host 10.0.0.9": Rule(before="ssh c 'ip address flush dev eth0; ip address add 10.0.0.9/16 dev eth0'"),
+        "move c=": Rule(before="renumber c 10.0.0.9"),
+        # Of the members that move, b has joined.
+        "move a=": Rule(before="""ssh b systemctl stop concord && await 'concord member list | grep silent' &&
+            concord-deploy replace b=10.0.0.2 && concord-deploy start b && grep ^CONCORD_JOIN= b.env &&
+            renumber a 10.0.2.1 && renumber b 10.0.2.2 && renumber c 10.0.2.3"""),
     }),
     "docs/guides/runbooks/back-up.md": runbook({
         "save monday": NUMBERS,

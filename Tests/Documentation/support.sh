@@ -64,6 +64,8 @@ plug() { # name, address, network namespace
     ssh "$1" <<<"ip link set lo up && ip address add $2/16 dev eth0 && ip link set eth0 up"
 }
 
+renumber() { ssh "$1" <<<"ip address flush dev eth0 && ip address add $2/16 dev eth0"; }
+
 # Ends a machine with all its processes and files.
 destroy() {
     ssh "$1" systemctl kill concord

@@ -1,6 +1,7 @@
 #define _GNU_SOURCE
 #include "concord_tls.h"
 
+#include <arpa/inet.h>
 #include <openssl/core_names.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
@@ -110,11 +111,19 @@ int concord_certificate_key_digest(concord_certificates *list, int index, uint8_
     return X509_pubkey_digest(sk_X509_value(list, index), EVP_sha256(), digest, NULL) ? SHA256_DIGEST_LENGTH : -1;
 }
 
-int concord_certificate_host_names(concord_certificates *list, uint8_t *names, int capacity) {
+int concord_certificate_host_names(concord_certificates *list, int with_addresses, uint8_t *names, int capacity) {
     GENERAL_NAMES *all = X509_get_ext_d2i(sk_X509_value(list, 0), NID_subject_alt_name, NULL, NULL);
     int count = 0;
     for (int index = 0; index < sk_GENERAL_NAME_num(all); index++) {
         GENERAL_NAME *name = sk_GENERAL_NAME_value(all, index);
+        if (with_addresses && name->type == GEN_IPADD) {
+            int size = ASN1_STRING_length(name->d.iPAddress);
+            const uint8_t *address = ASN1_STRING_get0_data(name->d.iPAddress);
+            char *text = (char *)names + count;
+            if (size != 4 && size != 16) continue;
+            if (inet_ntop(size == 4 ? AF_INET : AF_INET6, address, text, (socklen_t)(capacity - count)))
+                count += (int)strlen(text) + 1;
+        }
         int length = name->type == GEN_DNS ? ASN1_STRING_length(name->d.dNSName) : 0;
         if (length <= 0 || length >= capacity - count) continue;
         memcpy(names + count, ASN1_STRING_get0_data(name->d.dNSName), (size_t)length);

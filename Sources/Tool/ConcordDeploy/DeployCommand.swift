@@ -5,6 +5,7 @@ package enum DeployCommand {
     private static let names = RepeatedArgument("NAME", isRequired: false, help: "The members; by default all.")
     private static let name = Argument("NAME", .text, help: "The member.")
     private static let founders = RepeatedArgument("NAME=ADDRESS", isRequired: true, help: "The first members.")
+    private static let moves = RepeatedArgument("NAME=ADDRESS", isRequired: true, help: "The new addresses.")
     private static let entry = Argument("NAME=ADDRESS", .text, help: "The member's name and IP address.")
     private static let assignments = RepeatedArgument(
         "VARIABLE=VALUE", isRequired: true, help: "An empty value removes the variable.")
@@ -66,6 +67,7 @@ package enum DeployCommand {
             .init(
                 "replace", summary: "Prepares a machine, which 'start' then lets take the place of a lost member.",
                 arguments: [entry]),
+            .init("move", summary: "Restarts members at the new addresses of their machines.", arguments: [moves]),
             .init(
                 "remove", summary: "Removes a member from the cluster, sets its data aside and deletes its keys.",
                 arguments: [name]),
@@ -108,6 +110,7 @@ package enum DeployCommand {
         case "disk": return .disk(parsed[device], parsed[names])
         case "add": return .add(parsed[entry], isObserver: parsed[observer])
         case "replace": return .replace(parsed[entry])
+        case "move": return .move(parsed[moves])
         case "remove": return .remove(parsed[name])
         case "clear":
             guard parsed[all] == (parsed[cleared] == nil) else {

@@ -95,8 +95,9 @@ struct Rehearsal {
         case .createSecret(let file): self[file] = "secret after \(self[file] ?? "none")"
         case .createToken(let id, _, _, _): self["\(id).token"] = "token of \(id)"
         case .createAuthorities: self["pki/ca.key"] = "key of the authority"
-        case .issueCertificates(let name, let host):
-            self["pki/members/\(name)/server.key"] = "key of \(name) for \(host)"
+        case .issueCertificates(let name, let hosts):
+            facts.certificateHosts[name] = hosts
+            self["pki/members/\(name)/server.key"] = "key of \(name) for \(hosts)"
             self["pki/members/\(name)/peer-ca.crt"] = Self.authorities("old")
         case .run(let command, let name, _), .attempt(let command, let name, _):
             change(name) { machine in

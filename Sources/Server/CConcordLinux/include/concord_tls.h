@@ -35,8 +35,8 @@ int64_t concord_certificate_not_before(concord_certificates *list, int index);
 int64_t concord_certificate_not_after(concord_certificates *list, int index);
 // The last 48 bits of the serial number.
 uint64_t concord_certificate_stamp(concord_certificates *list, int index);
-// Writes the DNS names of the first certificate that fit, each followed by a zero byte.
-int concord_certificate_host_names(concord_certificates *list, uint8_t *names, int capacity);
+// Writes the DNS names of the first certificate that fit, and perhaps its IP addresses, each followed by a zero byte.
+int concord_certificate_host_names(concord_certificates *list, int with_addresses, uint8_t *names, int capacity);
 // Whether the usages of the first certificate allow a TLS server.
 int concord_certificate_is_for_servers(concord_certificates *list);
 // Whether the key of the first certificate is P-256, P-384, Ed25519 or RSA.

@@ -43,12 +43,7 @@ struct CertificateChain {
     }
 
     /// The DNS names of the member's certificate.
-    var hostNames: [String] {
-        let bytes = unsafe OpenSSL.bytes(capacity: TLSLimits.identityFileBytesMax) {
-            unsafe concord_certificate_host_names(list.handle, $0, $1)
-        }
-        return (bytes ?? []).split(separator: 0).map { String(decoding: $0, as: UTF8.self) }
-    }
+    var hostNames: [String] { list.hosts(withAddresses: false) }
 
     /// The earliest expiry on the path, which ends at the first of the authorities that it reaches.
     func expiry(under authorities: CertificateList?, now: Int64) -> Int64 {

@@ -45,6 +45,11 @@ package struct CertificateDirectory: Sendable {
         try write(trusted + files("server", server) + files("peer", peer), to: directory(ofMember: name))
     }
 
+    /// The host names and IP addresses for which a member's certificate was issued.
+    package func hosts(ofMember name: String) throws(SystemError) -> [String] {
+        try CertificateList(PEMFile(reading: "\(directory(ofMember: name))/server.crt")).hosts(withAddresses: true)
+    }
+
     /// Issues or replaces a client's certificate.
     package func issueClient(_ name: String, days: Int) throws(SystemError) {
         let clients = try authority("ca")

@@ -57,6 +57,14 @@ package struct Certificate: Equatable, Sendable {
     deinit { unsafe concord_certificates_free(handle) }
 
     var certificates: [Certificate] { unsafe Certificate.all(in: handle) }
+
+    /// The alternative names of the first certificate.
+    func hosts(withAddresses: Bool) -> [String] {
+        let bytes = unsafe OpenSSL.bytes(capacity: TLSLimits.identityFileBytesMax) {
+            unsafe concord_certificate_host_names(handle, withAddresses ? 1 : 0, $0, $1)
+        }
+        return (bytes ?? []).split(separator: 0).map { String(decoding: $0, as: UTF8.self) }
+    }
 }
 
 @safe final class PrivateKey {

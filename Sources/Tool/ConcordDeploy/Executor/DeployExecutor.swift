@@ -113,6 +113,8 @@ struct DeployExecutor {
             let rest = (address.map { ["-verify_ip", $0] } ?? []) + [file]
             facts.objections[question] =
                 workstation.path(of: "openssl") == nil ? "" : try objection("openssl", words + rest, [:])
+        case .certificateHosts(let name):
+            facts.certificateHosts[name] = try value(Result { try CertificateDirectory("pki").hosts(ofMember: name) })
         case .backup(let file): facts.positions[question] = .some(try inspect(file))
         case .serverVariables:
             let help = try output(of: workstation.run("concordd", ["help", "serve"], capturing: .output))
@@ -160,8 +162,8 @@ struct DeployExecutor {
         case .createSecret(let file):
             try workstation.write(file, Array(TokenText.secret(of: SystemRandom.bytes(count: 32)).utf8))
         case .createAuthorities: try value(Result { try CertificateDirectory("pki").createAuthorities() })
-        case .issueCertificates(let name, let host):
-            try value(Result { try CertificateDirectory("pki").issueMember(name, hosts: [host], days: 365) })
+        case .issueCertificates(let name, let hosts):
+            try value(Result { try CertificateDirectory("pki").issueMember(name, hosts: hosts, days: 365) })
 
         case .run(let command, let name, let isQuiet):
             try output(of: machine(name).call(command, capturing: isQuiet ? .output : .nothing))

@@ -12,6 +12,8 @@ package enum DeployQuestion: Hashable, Sendable {
     case objectionToStop(String)
     case hasToken(String)
     case certificateDefect(file: String, address: String?)
+    /// The hosts in a member's certificate in the directory.
+    case certificateHosts(String)
     case backup(String)
     case serverVariables
 }
@@ -27,6 +29,7 @@ package struct DeployFacts: Sendable {
     package var objections: [DeployQuestion: String] = [:]
     /// The answers to `clearedLog` and `backup`. Cleared data that is damaged or out of reach has no position.
     package var positions: [DeployQuestion: StoredPosition?] = [:]
+    package var certificateHosts: [String: [String]] = [:]
     package var serverVariables: Set<String>?
 
     package init(directory: AdminDirectory) {

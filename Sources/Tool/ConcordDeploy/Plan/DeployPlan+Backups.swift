@@ -18,7 +18,7 @@ extension DeployPlan {
         steps.append(.next(.installBackups(name, target: target, recipient: recipient)))
     }
 
-    private func backupSettings() throws(DeployStop) -> SettingsFile {
+    func backupSettings() throws(DeployStop) -> SettingsFile {
         if let bytes = directory.files["backup.env"] { return try SettingsFile(bytes, named: "backup.env") }
         return SettingsFile([
             "CONCORD_CA_FILE": "/etc/concord/tls/ca.crt", "CONCORD_TOKEN_FILE": "/etc/concord/backup.token",

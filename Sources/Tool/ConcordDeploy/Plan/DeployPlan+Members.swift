@@ -1,6 +1,4 @@
-import ConcordLinux
 import ConcordText
-import Foundation
 
 // Adding, replacing, removing and clearing members.
 
@@ -24,17 +22,12 @@ extension DeployPlan {
         }
         // A certificate that is kept also keeps the hosts that were added to it.
         if settings["CONCORD_LISTEN"] != new.listen || directory.certificates(of: name).isEmpty {
-            steps.append(.issueCertificates(name, host: new.host))
+            steps.append(.issueCertificates(name, hosts: [new.host]))
         }
         guard let old = HostAndPort(settings["CONCORD_LISTEN"] ?? "") else {
             throw .refused("\(members[name] == nil ? first : name).env does not set CONCORD_LISTEN to HOST:PORT")
         }
-        // The ports of other protocols move to the new address too.
-        let oldHost = old.description.dropLast("\(old.port)".count)
-        let newHost = new.listen.dropLast("7400".count)
-        for variable in settings.names where variable.contains("LISTEN") || variable.contains("ADVERTISE") {
-            settings[variable] = settings[variable]?.replacingOccurrences(of: oldHost, with: newHost)
-        }
+        settings.replaceHost(old.host, with: new.host)
         settings["CONCORD_NAME"] = name
         settings["CONCORD_CLUSTER"] = nil
         settings["CONCORD_JOIN"] = try endpoints(of: rest)

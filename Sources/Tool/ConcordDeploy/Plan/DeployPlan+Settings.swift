@@ -4,15 +4,7 @@ import ConcordAPI
 
 extension DeployPlan {
     mutating func initialize(_ arguments: [String]) throws(DeployStop) {
-        var founders: [NamedAddress] = []
-        for entry in arguments.flatMap({ $0.split { $0 == "," || $0 == " " } }) {
-            let founder = try NamedAddress(String(entry))
-            guard !founders.contains(where: { $0.name == founder.name || $0.host == founder.host }) else {
-                throw .refused("\(entry) repeats a name or an address")
-            }
-            founders.append(founder)
-        }
-        guard !founders.isEmpty else { throw .refused("give each member as NAME=ADDRESS, such as a=10.0.0.1") }
+        let founders = try NamedAddress.list(arguments)
         let list = founders.map { "\($0.name)=\($0.peerListen)" }.joined(separator: ",")
         guard members.values.allSatisfy({ $0["CONCORD_CLUSTER"] == list }) else {
             throw .refused(
@@ -38,7 +30,7 @@ extension DeployPlan {
         let name = founder.name
         guard members[name] == nil else { return steps.append(.say("kept \(name).env")) }
         try requireNoForeignFile(of: name)
-        steps.append(.issueCertificates(name, host: founder.host))
+        steps.append(.issueCertificates(name, hosts: [founder.host]))
         let settings = SettingsFile([
             "CONCORD_NAME": name, "CONCORD_LISTEN": founder.listen, "CONCORD_PEER_LISTEN": founder.peerListen,
             "CONCORD_CLUSTER": cluster, "CONCORD_DATA": MachineFacts.defaultData, "CONCORD_TLS_DIR": "/etc/concord/tls",

@@ -34,6 +34,7 @@ package struct DeployPlan {
         case .disk(let device, let names): try moveData(of: try chosen(names), to: device)
         case .add(let entry, let isObserver): try add(try NamedAddress(entry), isObserver: isObserver)
         case .replace(let entry): try replace(try NamedAddress(entry))
+        case .move(let entries): try move(entries)
         case .remove(let name): try remove(try chosen(name))
         case .clear(let name, let discards):
             try requireRemoved(try chosen(name))
@@ -52,6 +53,7 @@ package struct DeployPlan {
         case .awaitReady(let name): try awaitReady(name)
         case .finishStart(let name): try finishStart(name)
         case .awaitMayStop(let name): try awaitMayStop(name)
+        case .moveOne(let entry): try moveTogether([try NamedAddress(entry)], keepsQuorum: true)
         case .clearMachine(let name, let discards): try clearMachine(name, discards: discards)
         case .retire(let name): try retire(name)
         case .recordRestore(let name, let report): try recordRestore(name, report: report)

@@ -10,6 +10,7 @@ package enum DeployStage: Equatable, Sendable {
     case disk(String, [String])
     case add(String, isObserver: Bool)
     case replace(String)
+    case move([String])
     case remove(String)
     case clear(String, discards: Bool)
     case clearAll(discards: Bool)
@@ -24,6 +25,7 @@ package enum DeployStage: Equatable, Sendable {
     case awaitReady(String)
     case finishStart(String)
     case awaitMayStop(String)
+    case moveOne(String)
     case clearMachine(String, discards: Bool)
     case retire(String)
     case recordRestore(String, report: String)
@@ -36,11 +38,11 @@ package enum DeployStage: Equatable, Sendable {
     var needsOwnership: Bool {
         switch self {
         case .install(_, let isForced): !isForced
-        case .start, .restart, .upgrade, .disk, .add, .replace, .remove, .clear, .clearAll, .restore, .newSecret,
+        case .start, .restart, .upgrade, .disk, .add, .replace, .move, .remove, .clear, .clearAll, .restore, .newSecret,
             .backUp:
             true
         case .initialize, .set, .installFiles, .recordClusterID, .join, .awaitReady, .finishStart, .awaitMayStop,
-            .clearMachine, .retire, .recordRestore, .dropPreviousSecret, .installBackups, .mark:
+            .moveOne, .clearMachine, .retire, .recordRestore, .dropPreviousSecret, .installBackups, .mark:
             false
         }
     }
@@ -58,7 +60,7 @@ package enum DeployStep: Equatable, Sendable {
     case delete(String)
     case createSecret(String)
     case createAuthorities
-    case issueCertificates(String, host: String)
+    case issueCertificates(String, hosts: [String])
 
     // The machines.
     case run(MachineCommand, on: String, isQuiet: Bool = false)

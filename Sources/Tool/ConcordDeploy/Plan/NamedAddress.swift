@@ -7,6 +7,7 @@ struct NamedAddress {
     /// An IP address, without brackets.
     let host: String
 
+    var entry: String { "\(name)=\(host)" }
     var listen: String { HostAndPort(host: host, port: 7400).description }
     var peerListen: String { HostAndPort(host: host, port: 7401).description }
 
@@ -31,5 +32,19 @@ struct NamedAddress {
         }
         self.name = name
         self.host = host
+    }
+
+    /// Reads one or more entries, of which an argument may have several.
+    static func list(_ arguments: [String]) throws(DeployStop) -> [NamedAddress] {
+        var all: [NamedAddress] = []
+        for entry in arguments.flatMap({ $0.split { $0 == "," || $0 == " " } }) {
+            let new = try NamedAddress(String(entry))
+            guard !all.contains(where: { $0.name == new.name || $0.host == new.host }) else {
+                throw .refused("\(entry) repeats a name or an address")
+            }
+            all.append(new)
+        }
+        guard !all.isEmpty else { throw .refused("give each member as NAME=ADDRESS, such as a=10.0.0.1") }
+        return all
     }
 }

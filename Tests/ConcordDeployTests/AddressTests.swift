@@ -41,6 +41,20 @@ import Testing
         #expect(cluster.installed("concord.env", on: "a")?.contains("c=[fd00::3]:7401") == true)
     }
 
+    @Test func `the targets of Prometheus follow the members, and its token and other lines stay`() throws {
+        var cluster = try Rehearsal()
+        cluster.facts.truths[.hasToken("prometheus")] = false
+        try cluster.run(.monitor)
+        cluster.facts.truths[.hasToken("prometheus")] = true
+        cluster["prometheus.yml"]? += "      - targets: [own]\n"
+        #expect(try cluster.run(.monitor) == [.say("kept prometheus.yml")])
+        try cluster.run(.remove("b"))
+        try cluster.run(.move(["c=fd00::3"]))
+        #expect(
+            cluster["prometheus.yml"]?.contains("\n      - targets: ['10.0.0.1:7400', '[fd00::3]:7400']  #") == true)
+        #expect(cluster["prometheus.yml"]?.hasSuffix("- targets: [own]\n") == true)
+    }
+
     @Test func `a member that has yet to join, and the backups, follow a move`() throws {
         var cluster = try Rehearsal()
         try cluster.run(.backUp("b", target: "/mnt", recipient: nil))

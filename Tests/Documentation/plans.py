@@ -275,6 +275,11 @@ USES = {
         head -c 90000 /dev/zero >blob
         for _ in 1 2 3; do concord put /reports/daily @blob --parents; done
         concord put /billing/7 paid --parents"""),
+    "docs/reference/monitoring.md": Plan(follows=DEPLOYED, before="install_manual; machine d 10.0.0.4", after="""
+        concord-deploy add --observer d=10.0.0.4 && concord-deploy install d && concord-deploy start d &&
+            start_prometheus && await 'is_scraped 4' && await 'panel_shows "Ready voters" "3 3"' &&
+            ssh c systemctl stop concord && await 'panel_shows "Ready voters" "2 3"' &&
+            await 'panel_shows findings member_down'"""),
     "docs/reference/lock-holders.md": Plan(before="cluster"),
     "docs/reference/services.md": Plan({
         "sleep 1000": Rule(after="await 'concord service list web | grep 10.0.0.7'"),

@@ -104,6 +104,29 @@ mount_share() { ssh "$1" 'mkdir -p /mnt/offsite && mount -t tmpfs share /mnt/off
 # The stand-in for apt-get takes any file for the package.
 provide_package() { cp "${PACKAGE:-$ROOT/LICENSE}" ~/concord-admin/concord.deb; }
 
+install_manual() { mount -t tmpfs manual /usr/share/doc && ln -s "$ROOT/docs" /usr/share/doc/concord; }
+
+# Runs with the page's configuration, apart from a shorter interval.
+start_prometheus() {
+    sed s/15s/1s/ prometheus.yml >quick.yml
+    prometheus --config.file quick.yml --storage.tsdb.path ~/series --web.listen-address 127.0.0.1:9090 \
+        >~/prometheus.log 2>&1 &
+}
+
+# Prints the ids and the values of a query's result.
+query() {
+    curl -fsS 127.0.0.1:9090/api/v1/query --data-urlencode "query=$1" | jq -r '.data.result[] | .metric.id // .value[1]'
+}
+
+is_scraped() { [ "$(query 'sum(up)')" = "$1" ]; }
+
+panel_shows() { # part of its title, words
+    local expression
+    jq -r --arg title "$1" '.panels[] | select(.title | contains($title)).targets[].expr | gsub("[$]job"; "concordd")' \
+        "$ROOT/docs/reference/monitoring/dashboard.json" |
+        while read -r expression; do query "$expression"; done | xargs | grep -w "$2"
+}
+
 secure_cluster() {
     cluster --secure
     export CONCORD_ENDPOINTS=https://127.0.0.1:7400,https://127.0.0.1:7410,https://127.0.0.1:7420

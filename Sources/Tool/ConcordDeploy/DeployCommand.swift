@@ -81,6 +81,7 @@ package enum DeployCommand {
             .init(
                 "back-up", summary: "Has a member copy a backup to a share every night.",
                 arguments: [name, target, recipient]),
+            .init("monitor", summary: "Writes prometheus.yml, and a token that may read the metrics."),
         ])
 
     /// - Returns: the exit code.
@@ -131,6 +132,7 @@ package enum DeployCommand {
             return .restore(parsed[name], backup: parsed[backup], flags: flags)
         case "new-secret": return .newSecret
         case "back-up": return .backUp(parsed[name], target: parsed[target], recipient: parsed[recipient])
+        case "monitor": return .monitor
         default: preconditionFailure("a declared command has no implementation")
         }
     }

@@ -25,7 +25,7 @@ package struct AdminDirectory: Sendable {
 
     /// Whether people edit the file. It is held as UTF-8, however it was saved.
     static func isEdited(_ file: String) -> Bool {
-        !file.hasPrefix(".") && (file.hasSuffix(".env") || file.hasSuffix(".priority"))
+        !file.hasPrefix(".") && (file.hasSuffix(".env") || file.hasSuffix(".priority") || file == "prometheus.yml")
     }
 
     static func isMemberName(_ name: some StringProtocol) -> Bool {

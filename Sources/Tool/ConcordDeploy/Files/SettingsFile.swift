@@ -59,6 +59,8 @@ package struct SettingsFile: Sendable {
         }
     }
 
+    func isOn(_ name: String) -> Bool { ["true", "1", "yes"].contains(self[name]?.lowercased() ?? "") }
+
     /// The sorted names of the variables that are set.
     var names: [String] { Set(entries.compactMap(\.name)).filter { self[$0] != nil }.sorted() }
 

@@ -51,7 +51,7 @@ extension DeployPlan {
                 "the cluster is at feature level \(cluster.featureLevel): run 'concord member remove \(name) --wait' first"
             )
         }
-        let wasObserver = ["true", "1", "yes"].contains(setting("CONCORD_OBSERVER", of: name)?.lowercased() ?? "")
+        let wasObserver = members[name]?.isOn("CONCORD_OBSERVER") == true
         configure(name, ["CONCORD_REPLACE": lost?.id])
         try add(new, isObserver: lost.map { $0.role == .observer } ?? wasObserver)
         try install(name, isForced: false)

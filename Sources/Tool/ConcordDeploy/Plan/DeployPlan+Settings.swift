@@ -84,5 +84,6 @@ extension DeployPlan {
         let new = try endpointsLine()
         let lines = SettingsFile.lines(of: directory.files["admin.env"] ?? [])
         write("admin.env", lines.flatMap { Array("\(AdminDirectory.setsEndpoints($0) ? new : $0)\n".utf8) })
+        try writeTargets()
     }
 }

@@ -45,6 +45,7 @@ package struct DeployPlan {
         case .newSecret: try changeSecret()
         case .backUp(let name, let target, let recipient):
             try backUp(try chosen(name), target: target, recipient: recipient)
+        case .monitor: try monitor()
 
         case .installFiles(let name, let isForced, let isQuiet):
             try installFiles(try chosen(name), isForced: isForced, isQuiet: isQuiet)

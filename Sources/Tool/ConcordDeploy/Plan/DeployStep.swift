@@ -18,6 +18,7 @@ package enum DeployStage: Equatable, Sendable {
     case restore(String, backup: String?, flags: [String])
     case newSecret
     case backUp(String, target: String, recipient: String?)
+    case monitor
 
     case installFiles(String, isForced: Bool = false, isQuiet: Bool = true)
     case recordClusterID
@@ -41,7 +42,8 @@ package enum DeployStage: Equatable, Sendable {
         case .start, .restart, .upgrade, .disk, .add, .replace, .move, .remove, .clear, .clearAll, .restore, .newSecret,
             .backUp:
             true
-        case .initialize, .set, .installFiles, .recordClusterID, .join, .awaitReady, .finishStart, .awaitMayStop,
+        case .initialize, .set, .monitor, .installFiles, .recordClusterID, .join, .awaitReady, .finishStart,
+            .awaitMayStop,
             .moveOne, .clearMachine, .retire, .recordRestore, .dropPreviousSecret, .installBackups, .mark:
             false
         }

@@ -77,6 +77,18 @@ import Testing
         #expect(cluster.refusal(.installFiles("a")).contains("b, which still uses an authority"))
     }
 
+    @Test func `a renewal keeps the hosts, and issues nothing that it cannot install`() throws {
+        var cluster = try Rehearsal()
+        cluster.facts.certificateHosts["b"] = ["b.example", "10.0.0.2"]
+        cluster["pki/clients/kube/client.crt"] = ""
+        let steps = try cluster.run(.renew([]))
+        #expect(steps.contains(.issueCertificates("b", hosts: ["b.example", "10.0.0.2"])))
+        #expect(steps.contains(.issueClientCertificate("kube")))
+        #expect(steps.calls == ["a install", "b install", "c install"])
+        cluster.facts.machines["c"] = .unreachable
+        #expect(cluster.refusal(.renew([])).hasSuffix("as in 'concord-deploy renew a b'"))
+    }
+
     @Test func `a certificate that clients would refuse is not installed`() throws {
         var cluster = try Rehearsal()
         let file = "pki/members/a/server.crt"

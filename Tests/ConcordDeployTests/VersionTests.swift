@@ -7,7 +7,8 @@ import Testing
         .install([], isForced: false), .install(["a"], isForced: false), .start(["a"]), .restart(["a"]), .upgrade([]),
         .disk("/dev/x", ["a"]), .add("e=10.0.0.5", isObserver: false), .replace("a=10.0.0.1"), .remove("a"),
         .move(["a=10.0.1.1"]),
-        .clear("a", discards: true), .clearAll(discards: true), .restore("a", backup: nil, flags: []), .newSecret,
+        .clear("a", discards: true), .clearAll(discards: true), .restore("a", backup: nil, flags: []), .renew([]),
+        .newSecret,
         .backUp("a", target: "/mnt", recipient: nil),
     ]
 

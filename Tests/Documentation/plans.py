@@ -179,8 +179,11 @@ DEPLOYMENT = RESTORES | {
         "concord doctor#2": REPEATED,
     }, before="head -c 900000 /dev/zero | concord put -p /reports/daily - && fill_disk c"),
     "docs/guides/runbooks/rotate.md": runbook({
-        "tls member pki a": Rule(
-            after='for m in a b c; do await "ssh $m journalctl | grep tls_reloaded"; done'),
+        "concord-deploy renew": Rule(before="""concord tls client pki kube && cp pki/clients/kube/client.crt old.crt &&
+            concord tls member pki b --host 10.0.0.2 --host b.example --host fd00::2""", after="""
+            for m in a b c; do await "ssh $m journalctl | grep tls_reloaded"; done
+            ! cmp -s old.crt pki/clients/kube/client.crt &&
+            ssh b openssl x509 -in /etc/concord/tls/server.crt -noout -text | grep '10.0.0.2, DNS:b.example.*FD00'"""),
         "token rotate": Rule(before="""concord role set billing --allow kv:read:/
             concord token create billing --role billing"""),
         "token list": NUMBERS,

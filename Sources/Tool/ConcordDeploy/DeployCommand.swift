@@ -77,6 +77,9 @@ package enum DeployCommand {
             .init(
                 "restore", summary: "Makes a new cluster on one member, from a backup or from its cleared data.",
                 arguments: [name, backup], flags: [survivor, takeOver, drill, oldTokens, leaseWait, raise]),
+            .init(
+                "renew", summary: "Issues the certificates anew, for the same hosts, and installs the members'.",
+                arguments: [names]),
             .init("new-secret", summary: "Changes the cluster secret, with two rounds of restarts."),
             .init(
                 "back-up", summary: "Has a member copy a backup to a share every night.",
@@ -130,6 +133,7 @@ package enum DeployCommand {
             if let raise = parsed[raise] { flags += ["--raise", "\(raise)"] }
             if let choice = parsed[oldTokens] { flags += ["--old-tokens", choice] }
             return .restore(parsed[name], backup: parsed[backup], flags: flags)
+        case "renew": return .renew(parsed[names])
         case "new-secret": return .newSecret
         case "back-up": return .backUp(parsed[name], target: parsed[target], recipient: parsed[recipient])
         case "monitor": return .monitor

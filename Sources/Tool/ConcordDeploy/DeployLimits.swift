@@ -6,6 +6,9 @@ package enum DeployLimits {
     /// The first release that has that level.
     package static let floorRelease = "0.5.0"
 
+    /// It is also the default of `concord tls`.
+    static let certificateDays = 365
+
     /// Settings, keys and reports take a few kilobytes, so a larger file is the wrong one.
     static let fileBytesMax = 1 << 20
     /// A machine that is out of reach for this many changes is taken for one of another copy of the directory.

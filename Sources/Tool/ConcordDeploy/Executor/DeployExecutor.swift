@@ -9,6 +9,7 @@ struct DeployExecutor {
     let workstation: Workstation
     /// How long a stage may answer `notYet`.
     let patience: Duration
+    private let days = DeployLimits.certificateDays
 
     /// - Returns: the exit code.
     func run(_ command: DeployStage) async -> Int32 {
@@ -163,7 +164,9 @@ struct DeployExecutor {
             try workstation.write(file, Array(TokenText.secret(of: SystemRandom.bytes(count: 32)).utf8))
         case .createAuthorities: try value(Result { try CertificateDirectory("pki").createAuthorities() })
         case .issueCertificates(let name, let hosts):
-            try value(Result { try CertificateDirectory("pki").issueMember(name, hosts: hosts, days: 365) })
+            try value(Result { try CertificateDirectory("pki").issueMember(name, hosts: hosts, days: days) })
+        case .issueClientCertificate(let name):
+            try value(Result { try CertificateDirectory("pki").issueClient(name, days: days) })
 
         case .run(let command, let name, let isQuiet):
             try output(of: machine(name).call(command, capturing: isQuiet ? .output : .nothing))

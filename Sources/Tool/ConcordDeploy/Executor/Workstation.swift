@@ -54,6 +54,9 @@ struct Workstation: Sendable {
                 paths += try list(folder).map { "\(folder)/\($0)" }
             }
             paths += try list("pki").map { "pki/\($0)" }
+            for client in try list("pki/clients") {
+                paths += ((try? list("pki/clients/\(client)")) ?? []).map { "pki/clients/\(client)/\($0)" }
+            }
             for path in paths where !Descriptor.isSpecialFile(path) {
                 directory.files[path] = AdminDirectory.isRead(path) ? try read(path) : []
             }

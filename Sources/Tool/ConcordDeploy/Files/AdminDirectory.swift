@@ -49,6 +49,12 @@ package struct AdminDirectory: Sendable {
         return found
     }
 
+    /// The names of the clients that have a certificate here.
+    var clients: [String] {
+        files.keys.filter { $0.hasPrefix("pki/clients/") && $0.hasSuffix("/client.crt") }
+            .map { String($0.split(separator: "/")[2]) }.sorted()
+    }
+
     /// The settings of each member. A file that may be a member's is refused rather than left out.
     package func members() throws(DeployStop) -> [String: SettingsFile] {
         var members: [String: SettingsFile] = [:]

@@ -123,6 +123,16 @@ extension DeployPlan {
 
     // MARK: Certificates
 
+    /// - Parameter given: without any, the clients' certificates are renewed too.
+    mutating func renew(_ given: [String]) throws(DeployStop) {
+        let names = try chosen(given)
+        for name in names { steps.append(.issueCertificates(name, hosts: try certificateHosts(of: name))) }
+        for name in names { try install(name, isForced: false, command: "renew") }
+        for client in given.isEmpty ? directory.clients : [] {
+            steps += [.issueClientCertificate(client), .say("wrote pki/clients/\(client): give it to that client")]
+        }
+    }
+
     /// A running member takes a new certificate at once, so a wrong one would lock its clients out.
     private func checkCertificate(of name: String) throws(DeployStop) {
         let file = "pki/members/\(name)/server.crt"

@@ -42,6 +42,7 @@ package struct DeployPlan {
         case .clearAll(let discards): try clearAll(discards: discards)
         case .restore(let name, let backup, let flags):
             try restore(try chosen(name), backup: backup, flags: flags)
+        case .renew(let names): try renew(names)
         case .newSecret: try changeSecret()
         case .backUp(let name, let target, let recipient):
             try backUp(try chosen(name), target: target, recipient: recipient)
@@ -80,7 +81,7 @@ package struct DeployPlan {
         throw .refused("'\(name)' is no member here; the members are \(names.joined(separator: " "))")
     }
 
-    private func chosen(_ given: [String]) throws(DeployStop) -> [String] {
+    func chosen(_ given: [String]) throws(DeployStop) -> [String] {
         for name in given { _ = try chosen(name) }
         return given.isEmpty ? names : given
     }

@@ -16,6 +16,7 @@ package enum DeployStage: Equatable, Sendable {
     case clearAll(discards: Bool)
     /// Without a backup, the member's cleared data is restored. The flags are for `concordd restore`.
     case restore(String, backup: String?, flags: [String])
+    case renew([String])
     case newSecret
     case backUp(String, target: String, recipient: String?)
     case monitor
@@ -39,7 +40,8 @@ package enum DeployStage: Equatable, Sendable {
     var needsOwnership: Bool {
         switch self {
         case .install(_, let isForced): !isForced
-        case .start, .restart, .upgrade, .disk, .add, .replace, .move, .remove, .clear, .clearAll, .restore, .newSecret,
+        case .start, .restart, .upgrade, .disk, .add, .replace, .move, .remove, .clear, .clearAll, .restore, .renew,
+            .newSecret,
             .backUp:
             true
         case .initialize, .set, .monitor, .installFiles, .recordClusterID, .join, .awaitReady, .finishStart,
@@ -63,6 +65,7 @@ package enum DeployStep: Equatable, Sendable {
     case createSecret(String)
     case createAuthorities
     case issueCertificates(String, hosts: [String])
+    case issueClientCertificate(String)
 
     // The machines.
     case run(MachineCommand, on: String, isQuiet: Bool = false)

@@ -247,7 +247,6 @@ USES = {
         "web --all": Rule(before="kill $(pgrep -f 'http[.]server')"),
     }, before="cluster --dns"),
     "docs/guides/agent.md": Plan({
-        "readyz": REPEATED,
         "service list": REPEATED,
         "dig": REPEATED,
         "web --all": Rule(before="await 'concord service list web --all | grep unreachable'"),

@@ -6,6 +6,7 @@ package enum DeployCommand {
     private static let name = Argument("NAME", .text, help: "The member.")
     private static let founders = RepeatedArgument("NAME=ADDRESS", isRequired: true, help: "The first members.")
     private static let moves = RepeatedArgument("NAME=ADDRESS", isRequired: true, help: "The new addresses.")
+    private static let machines = RepeatedArgument("MACHINE", isRequired: true, help: "The names for ssh.")
     private static let entry = Argument("NAME=ADDRESS", .text, help: "The member's name and IP address.")
     private static let assignments = RepeatedArgument(
         "VARIABLE=VALUE", isRequired: true, help: "An empty value removes the variable.")
@@ -85,6 +86,9 @@ package enum DeployCommand {
                 "back-up", summary: "Has a member copy a backup to a share every night.",
                 arguments: [name, target, recipient]),
             .init("monitor", summary: "Writes prometheus.yml, and a token that may read the metrics."),
+            .init(
+                "agent", summary: "Installs or upgrades the agents of machines, with agent.env and their tokens.",
+                arguments: [machines]),
         ])
 
     /// - Returns: the exit code.
@@ -137,6 +141,7 @@ package enum DeployCommand {
         case "new-secret": return .newSecret
         case "back-up": return .backUp(parsed[name], target: parsed[target], recipient: parsed[recipient])
         case "monitor": return .monitor
+        case "agent": return .agent(parsed[machines])
         default: preconditionFailure("a declared command has no implementation")
         }
     }

@@ -116,6 +116,9 @@ struct DeployExecutor {
                 workstation.path(of: "openssl") == nil ? "" : try objection("openssl", words + rest, [:])
         case .certificateHosts(let name):
             facts.certificateHosts[name] = try value(Result { try CertificateDirectory("pki").hosts(ofMember: name) })
+        case .agentDefect(let name, let host, let port):
+            let (code, said) = try machine(name).call(MachineCommand(["ask-agent", host, "\(port)"]), capturing: .both)
+            facts.objections[question] = code == 0 ? "" : "It answers: \(said.trimmingCharacters(in: .newlines))"
         case .backup(let file): facts.positions[question] = .some(try inspect(file))
         case .serverVariables:
             let help = try output(of: workstation.run("concordd", ["help", "serve"], capturing: .output))

@@ -5,7 +5,10 @@ package struct AdminDirectory: Sendable {
     /// Their `.env` files have other uses.
     static let reservedNames = ["admin", "agent", "backup"]
     /// What machines get besides each member's settings and certificates.
-    static let sharedFiles = ["cluster.secret", "previous.secret", "backup.env", "backup.token"]
+    static let sharedFiles = [
+        "cluster.secret", "previous.secret", "backup.env", "backup.token", "agent.env", "agent.token",
+        "anonymous.token",
+    ]
 
     /// The full path.
     package let path: String
@@ -19,7 +22,7 @@ package struct AdminDirectory: Sendable {
 
     /// Whether a plan needs more of the file than its name.
     static func isRead(_ file: String) -> Bool {
-        let known = sharedFiles + ["admin.token", "join.token", "backup.machine", "installed"]
+        let known = sharedFiles + ["admin.token", "join.token", "backup.machine", "installed", "pki/ca.crt"]
         return known.contains(file) || file.hasPrefix("pki/members/") || isEdited(file)
     }
 

@@ -59,6 +59,12 @@ package struct SettingsFile: Sendable {
         }
     }
 
+    /// Takes a variable as it is written in another file, where the case of its name may matter.
+    mutating func take(_ name: String, from other: SettingsFile) {
+        self[name] = nil
+        entries += other.entries.filter { $0.name == name }.suffix(1)
+    }
+
     func isOn(_ name: String) -> Bool { ["true", "1", "yes"].contains(self[name]?.lowercased() ?? "") }
 
     /// The sorted names of the variables that are set.

@@ -14,6 +14,7 @@ package enum DeployQuestion: Hashable, Sendable {
     case certificateDefect(file: String, address: String?)
     /// The hosts in a member's certificate in the directory.
     case certificateHosts(String)
+    case agentDefect(String, host: String, port: UInt16)
     case backup(String)
     case serverVariables
 }
@@ -25,7 +26,7 @@ package struct DeployFacts: Sendable {
     package var cluster: ClusterAnswer?
     /// The answers to `hasData`, `isReady` and `hasToken`.
     package var truths: [DeployQuestion: Bool] = [:]
-    /// The answers to `objectionToStop` and `certificateDefect`. An empty one means that all is well.
+    /// The answers to `objectionToStop` and the questions for defects. An empty one means that all is well.
     package var objections: [DeployQuestion: String] = [:]
     /// The answers to `clearedLog` and `backup`. Cleared data that is damaged or out of reach has no position.
     package var positions: [DeployQuestion: StoredPosition?] = [:]

@@ -81,6 +81,7 @@ extension DeployPlan {
     }
 
     mutating func writeEndpoints() throws(DeployStop) {
+        try writeAgentMembers(replacing: try? directory.clientVariables()["CONCORD_ENDPOINTS"])
         let new = try endpointsLine()
         let lines = SettingsFile.lines(of: directory.files["admin.env"] ?? [])
         write("admin.env", lines.flatMap { Array("\(AdminDirectory.setsEndpoints($0) ? new : $0)\n".utf8) })

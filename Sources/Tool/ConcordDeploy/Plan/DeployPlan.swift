@@ -47,6 +47,7 @@ package struct DeployPlan {
         case .backUp(let name, let target, let recipient):
             try backUp(try chosen(name), target: target, recipient: recipient)
         case .monitor: try monitor()
+        case .agent(let machines): try installAgents(machines)
 
         case .installFiles(let name, let isForced, let isQuiet):
             try installFiles(try chosen(name), isForced: isForced, isQuiet: isQuiet)
@@ -64,6 +65,7 @@ package struct DeployPlan {
             steps += [.next(.restart([])), .delete("previous.secret")]
         case .installBackups(let name, let target, let recipient):
             try installBackups(name, target: target, recipient: recipient)
+        case .awaitAgent(let name, let host, let port): try awaitAgent(name, host: host, port: port)
         case .mark(let names): try mark(names)
         }
     }

@@ -20,6 +20,7 @@ package enum DeployStage: Equatable, Sendable {
     case newSecret
     case backUp(String, target: String, recipient: String?)
     case monitor
+    case agent([String])
 
     case installFiles(String, isForced: Bool = false, isQuiet: Bool = true)
     case recordClusterID
@@ -33,6 +34,7 @@ package enum DeployStage: Equatable, Sendable {
     case recordRestore(String, report: String)
     case dropPreviousSecret
     case installBackups(String, target: String, recipient: String?)
+    case awaitAgent(String, host: String, port: UInt16)
     /// Gives the directory's version to these members' machines.
     case mark([String])
 
@@ -42,11 +44,11 @@ package enum DeployStage: Equatable, Sendable {
         case .install(_, let isForced): !isForced
         case .start, .restart, .upgrade, .disk, .add, .replace, .move, .remove, .clear, .clearAll, .restore, .renew,
             .newSecret,
-            .backUp:
+            .backUp, .agent:
             true
         case .initialize, .set, .monitor, .installFiles, .recordClusterID, .join, .awaitReady, .finishStart,
             .awaitMayStop,
-            .moveOne, .clearMachine, .retire, .recordRestore, .dropPreviousSecret, .installBackups, .mark:
+            .moveOne, .clearMachine, .retire, .recordRestore, .dropPreviousSecret, .installBackups, .awaitAgent, .mark:
             false
         }
     }

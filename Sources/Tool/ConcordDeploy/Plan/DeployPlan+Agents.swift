@@ -1,0 +1,102 @@
+import ConcordAPI
+import ConcordText
+
+// Installing and upgrading agents.
+
+extension DeployPlan {
+    /// The directory's agent.env as a machine has last got it, to tell what was set on the machine itself.
+    static let installedAgentSettings = ".installed.agent.env"
+    static let agentTokens = ["agent.token", "anonymous.token"]
+    /// Where the unit puts its copies of the tokens.
+    private static let credentials = "/run/credentials/concord-agent.service"
+
+    mutating func installAgents(_ machines: [String]) throws(DeployStop) {
+        if directory.files["agent.env"] == nil {
+            let settings = SettingsFile([
+                "CONCORD_AGENT_MEMBERS": try endpoints(of: names), "CONCORD_AGENT_TLS_CA": "/etc/concord/ca.crt",
+                "CONCORD_AGENT_TOKEN_FILE": "\(Self.credentials)/agent.token",
+                "CONCORD_AGENT_SERVICES": "/etc/concord/services",
+            ])
+            write("agent.env", settings.bytes)
+            steps.append(.say("wrote agent.env"))
+        }
+        for name in machines {
+            guard AdminDirectory.isMemberName(name) else { throw .refused("'\(name)' is not the name of a machine") }
+            let machine = try machine(name)
+            let (settings, files) = try agentFiles(for: name, machine)
+            // A member's package changes only by `upgrade`, which first caps the feature level.
+            if machine.files["concord.env"] == nil {
+                try requirePackage(for: name)
+                steps.append(.installPackage(on: name))
+            }
+            steps.append(.run(MachineCommand(["agent"], files: files), on: name))
+            guard let address = HostAndPort(settings["CONCORD_AGENT_LISTEN"] ?? "127.0.0.1:7400") else { continue }
+            steps.append(.next(.awaitAgent(name, host: address.host, port: address.port)))
+            steps.append(.say("\(name): the agent is ready"))
+        }
+    }
+
+    func awaitAgent(_ name: String, host: String, port: UInt16) throws(DeployStop) {
+        guard let reason = try objection(.agentDefect(name, host: host, port: port)) else { return }
+        throw .notYet(
+            "the agent of \(name) is not ready. 'ssh \(name) journalctl -u concord-agent' shows why.\n\(reason)")
+    }
+
+    private func agentFiles(for name: String, _ machine: MachineFacts) throws(DeployStop)
+        -> (settings: SettingsFile, files: [String: [UInt8]])
+    {
+        guard let authority = directory.files["pki/ca.crt"] else { throw .refused("pki/ca.crt is missing") }
+        if let old = machine.files["ca.crt"],
+            !Self.certificates(in: old).contains(where: Self.certificates(in: authority).contains)
+        {
+            throw .refusedFor(
+                name, "its agent trusts another cluster. To move it here, delete /etc/concord/{ca.crt,agent.*} there")
+        }
+        var files = ["ca.crt": authority]
+        for file in Self.agentTokens {
+            // A machine that was given a token of its own keeps it.
+            let (own, shared) = (machine.files[file], directory.files[file])
+            let isOwn = Self.tokenID(in: own).map { $0 != Self.tokenID(in: shared) } ?? false
+            files[file] = isOwn ? own : shared
+        }
+        guard files["agent.token"] != nil else { throw .refused("agent.token is missing: see guides/agent.md") }
+
+        var shared = try SettingsFile(directory.files["agent.env"] ?? [], named: "agent.env")
+        if files["anonymous.token"] != nil, shared["CONCORD_AGENT_ANONYMOUS_TOKEN_FILE"] == nil {
+            shared["CONCORD_AGENT_ANONYMOUS_TOKEN_FILE"] = "\(Self.credentials)/anonymous.token"
+        }
+        let settings = try keepingOwnSettings(of: name, machine, in: shared)
+        files["agent.env"] = settings.bytesForSystemd
+        files[Self.installedAgentSettings] = shared.bytesForSystemd
+        return (settings, files)
+    }
+
+    /// On a machine that was set up by hand, only the variables that the directory does not set count as its own.
+    private func keepingOwnSettings(of name: String, _ machine: MachineFacts, in shared: SettingsFile)
+        throws(DeployStop) -> SettingsFile
+    {
+        let present = try machine.settings(of: name, file: "agent.env")
+        let installed = try machine.settings(of: name, file: Self.installedAgentSettings)
+        var settings = shared
+        for variable in present.names where variable != "CONCORD_AGENT_MEMBERS" {
+            let isOwn = installed.names.isEmpty ? shared[variable] == nil : present[variable] != installed[variable]
+            if isOwn { settings.take(variable, from: present) }
+        }
+        return settings
+    }
+
+    private static func tokenID(in file: [UInt8]?) -> Substring? {
+        file.flatMap(TokenText.token(inFile:))?.dropLast(2 * TokenText.secretBytes)
+    }
+
+    /// A list that its owner has changed, such as to one name for all members, stays.
+    mutating func writeAgentMembers(replacing old: String?) throws(DeployStop) {
+        guard let file = directory.files["agent.env"], var settings = try? SettingsFile(file, named: "agent.env"),
+            let listed = settings["CONCORD_AGENT_MEMBERS"], let old
+        else { return }
+        let new = try endpoints(of: names)
+        guard listed != new, Set(listed.split(separator: ",")) == Set(old.split(separator: ",")) else { return }
+        settings["CONCORD_AGENT_MEMBERS"] = new
+        write("agent.env", settings.bytes)
+    }
+}

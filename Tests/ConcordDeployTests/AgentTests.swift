@@ -1,0 +1,65 @@
+import ConcordDeploy
+import Foundation
+import Testing
+
+@Suite struct DeployAgentTests {
+    private static func token(_ id: String, _ digit: Character) -> String {
+        "concord_\(id)_\(String(repeating: digit, count: 64))\n"
+    }
+
+    private func fleet() throws -> Rehearsal {
+        var cluster = try Rehearsal()
+        cluster["pki/ca.crt"] = Rehearsal.authorities("old")
+        cluster["agent.token"] = Self.token("agent", "1")
+        cluster.facts.machines["web1"] = .found(MachineFacts(.new))
+        for name in ["a", "web1"] { cluster.facts.objections[.agentDefect(name, host: "127.0.0.1", port: 7400)] = "" }
+        return cluster
+    }
+
+    @Test func `an agent gets no key of the members, and a member's machine no package`() throws {
+        var cluster = try fleet()
+        #expect(try cluster.run(.agent(["web1", "a"])).calls == ["web1 package", "web1 agent", "a agent"])
+        cluster.change("web1") {
+            #expect($0.files.keys.sorted() == [".installed.agent.env", "agent.env", "agent.token", "ca.crt"])
+        }
+    }
+
+    @Test func `an upgrade brings the present members and secret, and keeps the machine's own settings`() throws {
+        var cluster = try fleet()
+        try cluster.run(.agent(["web1"]))
+        cluster["agent.env"]? += "CONCORD_AGENT_TTL=20s\n"
+        try cluster.run(.agent(["web1"]))
+        cluster.change("web1") { $0.files["agent.env"]? += Array("CONCORD_AGENT_SERVICES=/srv\nno_proxy=x\n".utf8) }
+        cluster["agent.env"]? += "CONCORD_AGENT_TTL=\n"
+        cluster["agent.token"] = Self.token("agent", "2")
+        try cluster.run(.remove("b"))
+        for _ in 0..<2 {
+            try cluster.run(.agent(["web1"]))
+            let installed = try #require(cluster.installed("agent.env", on: "web1"))
+            #expect(installed.hasPrefix("CONCORD_AGENT_MEMBERS=https://10.0.0.1:7400,https://10.0.0.3:7400\n"))
+            #expect(installed.hasSuffix("TTL=\nCONCORD_AGENT_SERVICES=/srv\nno_proxy=x\n"))
+            #expect(cluster.installed("agent.token", on: "web1") == Self.token("agent", "2"))
+        }
+    }
+
+    @Test func `a machine that was set up by hand keeps its name and its own token`() throws {
+        var cluster = try fleet()
+        cluster.change("web1") {
+            $0.files["agent.env"] = Array("CONCORD_AGENT_MEMBERS=https://gone:7400\nCONCORD_AGENT_NAME=www\n".utf8)
+            $0.files["agent.token"] = Array(Self.token("web1", "3").utf8)
+        }
+        try cluster.run(.agent(["web1"]))
+        #expect(cluster.installed("agent.env", on: "web1")?.contains("gone") == false)
+        #expect(cluster.installed("agent.env", on: "web1")?.contains("CONCORD_AGENT_NAME=www\n") == true)
+        #expect(cluster.installed("agent.token", on: "web1") == Self.token("web1", "3"))
+    }
+
+    @Test func `no machine is touched if one is another cluster's, has no token, or is no name`() throws {
+        var cluster = try fleet()
+        #expect(cluster.refusal(.agent(["a", "-oProxyCommand=x"])).contains("is not the name of a machine"))
+        cluster.change("web1") { $0.files["ca.crt"] = Array(Rehearsal.authorities("other").utf8) }
+        #expect(cluster.refusal(.agent(["a", "web1"])).contains("trusts another cluster"))
+        cluster["agent.token"] = nil
+        #expect(cluster.refusal(.agent(["a"])).hasPrefix("agent.token is missing"))
+    }
+}

@@ -154,6 +154,11 @@ DEPLOYMENT = RESTORES | {
             concord-deploy replace b=10.0.0.2 && concord-deploy start b && grep ^CONCORD_JOIN= b.env &&
             renumber a 10.0.2.1 && renumber b 10.0.2.2 && renumber c 10.0.2.3"""),
     }),
+    "docs/guides/runbooks/rebuild.md": runbook({}, before="""mount_share b &&
+        concord-deploy back-up b /mnt/offsite && cp -a pki ~/safe && mv ~/concord-admin ~/lost""", after="""
+        diff -r -x installed -x admin.token -x concord.deb . ~/lost && [ -z "$(find . -perm /077)" ] &&
+            concord-deploy renew && concord-deploy restart c && ! (cd ~/lost && concord-deploy install) &&
+            (cd ~/lost && concord-deploy rebuild a && concord-deploy install && diff -r pki ~/concord-admin/pki)"""),
     "docs/guides/runbooks/back-up.md": runbook({
         "save monday": NUMBERS,
         "ls /mnt/offsite": NUMBERS,

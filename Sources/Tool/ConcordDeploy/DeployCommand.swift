@@ -48,6 +48,10 @@ package enum DeployCommand {
             .init(
                 "init", summary: "Writes the certificates, the cluster secret, each NAME.env and admin.env.",
                 arguments: [founders]),
+            .init(
+                "rebuild",
+                summary: "Reads the directory's files back from the machines. It needs the authorities' keys.",
+                arguments: [machines]),
             .init("set", summary: "Changes every NAME.env.", arguments: [assignments]),
             .init(
                 "install", summary: "Installs each member's files, and concord.deb where Concord is missing.",
@@ -110,6 +114,7 @@ package enum DeployCommand {
     package static func stage(of parsed: ParsedArguments) throws(UsageError) -> DeployStage {
         switch parsed.command[0] {
         case "init": return .initialize(parsed[founders])
+        case "rebuild": return .rebuild(parsed[machines])
         case "set": return .set(parsed[assignments])
         case "install": return .install(parsed[names], isForced: parsed[force])
         case "start": return .start(parsed[names])

@@ -119,6 +119,10 @@ struct DeployExecutor {
         case .agentDefect(let name, let host, let port):
             let (code, said) = try machine(name).call(MachineCommand(["ask-agent", host, "\(port)"]), capturing: .both)
             facts.objections[question] = code == 0 ? "" : "It answers: \(said.trimmingCharacters(in: .newlines))"
+        case .isAuthority(let stem, let certificate):
+            let key = try value(Result { try PEMFile(reading: "pki/\(stem).key") })
+            let identity = TLSIdentity(certificate: PEMFile(path: stem, bytes: certificate), key: key)
+            facts.truths[question] = (try? CertificateAuthority(identity).issue(stem, for: .client, days: 1)) != nil
         case .backup(let file): facts.positions[question] = .some(try inspect(file))
         case .serverVariables:
             let help = try output(of: workstation.run("concordd", ["help", "serve"], capturing: .output))

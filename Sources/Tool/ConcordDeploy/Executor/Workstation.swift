@@ -94,6 +94,13 @@ struct Workstation: Sendable {
 
     /// Replaces a file in one step. It is private from its creation, whatever the umask.
     func write(_ path: String, _ bytes: [UInt8]) throws(DeployFailure) {
+        if let end = path.lastIndex(of: "/") {
+            do throws(SystemError) {
+                for parent in try Directory.create(String(path[..<end])) { try Directory(parent).synchronize() }
+            } catch {
+                throw DeployFailure("\(error)")
+            }
+        }
         var file: AtomicFile?
         do throws(AtomicFile.Failure) {
             file = try AtomicFile(for: path)

@@ -15,6 +15,8 @@ package enum DeployQuestion: Hashable, Sendable {
     /// The hosts in a member's certificate in the directory.
     case certificateHosts(String)
     case agentDefect(String, host: String, port: UInt16)
+    /// Whether the directory's `pki/STEM.key` can issue certificates under this one.
+    case isAuthority(String, certificate: [UInt8])
     case backup(String)
     case serverVariables
 }
@@ -24,7 +26,7 @@ package struct DeployFacts: Sendable {
     package var directory: AdminDirectory
     package var machines: [String: MachineAnswer] = [:]
     package var cluster: ClusterAnswer?
-    /// The answers to `hasData`, `isReady` and `hasToken`.
+    /// The answers to `hasData`, `isReady`, `hasToken` and `isAuthority`.
     package var truths: [DeployQuestion: Bool] = [:]
     /// The answers to `objectionToStop` and the questions for defects. An empty one means that all is well.
     package var objections: [DeployQuestion: String] = [:]

@@ -10,8 +10,12 @@ extension DeployPlan {
     }
 
     mutating func add(_ new: NamedAddress, isObserver: Bool) throws(DeployStop) {
+        try requireRemoved(new.name)
+        try writeJoiner(new, isObserver: isObserver)
+    }
+
+    private mutating func writeJoiner(_ new: NamedAddress, isObserver: Bool) throws(DeployStop) {
         let name = new.name
-        try requireRemoved(name)
         try requireNoForeignFile(of: name)
         let rest = others(than: name)
         if let other = rest.first(where: { setting("CONCORD_LISTEN", of: $0) == new.listen }) {
@@ -42,9 +46,11 @@ extension DeployPlan {
     }
 
     mutating func replace(_ new: NamedAddress) throws(DeployStop) {
-        let name = try chosen(new.name)
+        let name = new.name
         let cluster = try cluster { .refused("the cluster does not answer: see guides/runbooks/restore.md\n\($0)") }
         let lost = try onlyMember(name, in: cluster)
+        // A directory that was rebuilt without the lost machine has no file for it.
+        if lost == nil { _ = try chosen(name) }
         guard lost?.isSilent != false else { throw .refused("the leader still hears \(name): stop it first") }
         guard lost == nil || cluster.featureLevel >= DeployLimits.featureLevelFloor else {
             throw .refused(
@@ -52,8 +58,8 @@ extension DeployPlan {
             )
         }
         let wasObserver = members[name]?.isOn("CONCORD_OBSERVER") == true
+        try writeJoiner(new, isObserver: lost.map { $0.role == .observer } ?? wasObserver)
         configure(name, ["CONCORD_REPLACE": lost?.id])
-        try add(new, isObserver: lost.map { $0.role == .observer } ?? wasObserver)
         try install(name, isForced: false)
         steps.append(.next(.clearMachine(name, discards: false)))
     }

@@ -17,7 +17,10 @@ extension DeployPlan {
         if !hasAuthorities { steps.append(.createAuthorities) }
         if !directory.hasContents("cluster.secret") { steps.append(.createSecret("cluster.secret")) }
         for founder in founders { try found(founder, cluster: list) }
-        guard directory.files["admin.env"] == nil else { return }
+        if directory.files["admin.env"] == nil { try writeAdminSettings() }
+    }
+
+    mutating func writeAdminSettings() throws(DeployStop) {
         let lines = [
             try endpointsLine(), "export CONCORD_CA_FILE=\(ShellWord.quoted("\(directory.path)/pki/ca.crt"))",
             "export CONCORD_TOKEN_FILE=\(ShellWord.quoted("\(directory.path)/admin.token"))",

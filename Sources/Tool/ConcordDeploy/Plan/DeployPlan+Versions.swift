@@ -33,7 +33,7 @@ extension DeployPlan {
         let (id, own) = (try machine.settings(of: name)["CONCORD_CLUSTER_ID"], setting("CONCORD_CLUSTER_ID", of: name))
         // What was done to a cluster no longer counts once this directory's has taken over from it.
         if let old = ClusterLineage(text: id), ClusterLineage(text: own)?.succeeds(old) == true { return nil }
-        let cure = "Use the newest copy of the directory"
+        let cure = "Use the newest copy, or bring this one up to date with 'concord-deploy rebuild \(name)'"
         guard machine.version == nil else { return "another copy of this directory has changed the cluster. \(cure)" }
         // Release 0.5.0 left no version. A member that is to join may still have the data of an earlier cluster.
         guard machine.hasData, setting("CONCORD_JOIN", of: name) == nil, let id, id != own else { return nil }

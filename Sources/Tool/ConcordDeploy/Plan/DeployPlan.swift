@@ -10,8 +10,10 @@ package struct DeployPlan {
 
     package static func steps(of stage: DeployStage, _ facts: DeployFacts) throws(DeployStop) -> [DeployStep] {
         var plan = DeployPlan(facts: facts, directory: facts.directory, members: try facts.directory.members())
-        if case .initialize = stage {
-        } else if plan.members.isEmpty || facts.directory.files["admin.env"] == nil {
+        switch stage {
+        case .initialize, .rebuild: break
+        default:
+            guard plan.members.isEmpty || facts.directory.files["admin.env"] == nil else { break }
             throw .refused("there is no cluster in \(facts.directory.path): change to its directory, or see 'init'")
         }
         if stage.needsOwnership {
@@ -25,6 +27,9 @@ package struct DeployPlan {
     private mutating func plan(_ stage: DeployStage) throws(DeployStop) {
         switch stage {
         case .initialize(let entries): try initialize(entries)
+        case .rebuild(let machines):
+            try rebuild(from: machines)
+            steps.append(.next(.completeRebuild(machines)))
         case .set(let assignments): try assign(assignments)
         case .install(let names, let isForced):
             for name in try chosen(names) { try install(name, isForced: isForced, command: "install") }
@@ -51,6 +56,7 @@ package struct DeployPlan {
 
         case .installFiles(let name, let isForced, let isQuiet):
             try installFiles(try chosen(name), isForced: isForced, isQuiet: isQuiet)
+        case .completeRebuild(let machines): try completeRebuild(from: machines)
         case .recordClusterID: try recordClusterID()
         case .join(let name, let hasNoData): try join(name, hasNoData: hasNoData)
         case .awaitReady(let name): try awaitReady(name)

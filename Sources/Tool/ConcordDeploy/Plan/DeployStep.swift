@@ -2,6 +2,7 @@
 package enum DeployStage: Equatable, Sendable {
     // An empty list of names stands for all members.
     case initialize([String])
+    case rebuild([String])
     case set([String])
     case install([String], isForced: Bool)
     case start([String])
@@ -23,6 +24,7 @@ package enum DeployStage: Equatable, Sendable {
     case agent([String])
 
     case installFiles(String, isForced: Bool = false, isQuiet: Bool = true)
+    case completeRebuild([String])
     case recordClusterID
     case join(String, hasNoData: Bool)
     case awaitReady(String)
@@ -46,7 +48,8 @@ package enum DeployStage: Equatable, Sendable {
             .newSecret,
             .backUp, .agent:
             true
-        case .initialize, .set, .monitor, .installFiles, .recordClusterID, .join, .awaitReady, .finishStart,
+        case .initialize, .rebuild, .completeRebuild, .set, .monitor, .installFiles, .recordClusterID, .join,
+            .awaitReady, .finishStart,
             .awaitMayStop,
             .moveOne, .clearMachine, .retire, .recordRestore, .dropPreviousSecret, .installBackups, .awaitAgent, .mark:
             false

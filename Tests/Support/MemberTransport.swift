@@ -181,7 +181,7 @@ final class MemberTransport: ConcordTransport {
         await Task.yield()
         let patience = ContinuousClock.now + .seconds(10)
         while world.withLock({ $0.overlappedLine == request.line && $0.inFlight.most < 2 }), .now < patience {
-            try? await Task.sleep(for: .milliseconds(1))
+            await Task.yield()
         }
         for await result in results { return try result.get() }
         world.withLock { $0.end(request.index, .failure(.cancelled)) }

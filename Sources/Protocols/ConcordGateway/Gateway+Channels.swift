@@ -25,6 +25,7 @@ extension Gateway {
         channel.stage = .closed
         channel.closeReason = reason
         channel.frontEnd.close(channel)
+        if hasWaitingResponses { responses.close(channel) }
         // The work queues may still refer to the channel.
         channel.discardBuffers()
         markDirty(channel)

@@ -102,7 +102,6 @@ package final class Gateway {
     /// The gateway and its front ends keep each other alive until this call.
     package func releaseFrontEnds() {
         for channel in channels.elements { close(channel) }
-        responses.sweep()
         frontEnds = []
         tickets = TicketTable()
         for entry in copies.entries.elements { entry.revoke() }

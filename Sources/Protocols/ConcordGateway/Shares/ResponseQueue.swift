@@ -44,7 +44,7 @@ package final class ResponseQueue {
         didSet { gateway.hasWaitingResponses = !lines.isEmpty }
     }
     private var linesByChannel: [ObjectIdentifier: Line] = [:]
-    private var served: ResponseWait?
+    private weak var served: ResponseWait?
     /// The waits that hold the result of a write.
     private(set) var results: [ResponseWait] = []
     private var keptBytes = 0
@@ -147,16 +147,17 @@ package final class ResponseQueue {
     func serve() {
         guard let position = next else { return makeRoom() }
         let line = lines.remove(at: position)
-        served = nil
-        while served == nil, let wait = line.waits.popFirst() {
-            if wait.resume != nil, wait.isLive { served = wait } else { giveUp(wait) }
+        var first: ResponseWait?
+        while first == nil, let wait = line.waits.popFirst() {
+            if wait.resume != nil, wait.isLive { first = wait } else { giveUp(wait) }
         }
         if line.waits.isEmpty { linesByChannel[ObjectIdentifier(line.channel)] = nil } else { lines.append(line) }
         let own = lines.filter { gateway.haveSameUser($0.channel, line.channel) }
         lines = lines.filter { !gateway.haveSameUser($0.channel, line.channel) } + own
-        guard let served else { return }
-        served.isServed = true
-        release(served)?(true)
+        served = first
+        guard let first else { return }
+        first.isServed = true
+        withExtendedLifetime(first) { release(first)?(true) }
     }
 
     private func makeRoom() {
@@ -181,8 +182,15 @@ package final class ResponseQueue {
         lines.removeAll { $0.waits.isEmpty }
     }
 
+    /// Call this once the channel's front end wants none of its responses any more.
+    func close(_ channel: Channel) {
+        guard let line = linesByChannel.removeValue(forKey: ObjectIdentifier(channel)) else { return }
+        lines.removeAll { $0 === line }
+        while let wait = line.waits.popFirst() { giveUp(wait) }
+    }
+
     private func giveUp(_ wait: ResponseWait) {
-        release(wait)?(false)
+        withExtendedLifetime(wait) { release(wait)?(false) }
         wait.end()
     }
 

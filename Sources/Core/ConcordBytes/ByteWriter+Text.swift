@@ -80,10 +80,10 @@ extension ReservedBytes {
     /// JSON within JSON has a quotation mark every few bytes, so a branch for each would be mispredicted all the time.
     /// - Parameter marked: has 1 in each byte that needs a backslash.
     @inline(__always) private mutating func writeQuoting(_ word: UInt64, marked: UInt64) {
-        let target = unsafe claim(16)
         // Each byte of the product counts the backslashes up to its own.
         let shifts = marked &* 0x0101_0101_0101_0101
         // Safe: the last store is at an offset of at most 15, within the claimed bytes.
+        let target = unsafe claim(16)
         unsafe target.initializeMemory(as: UInt8.self, repeating: 0x5C, count: 16)
         for index in 0..<8 {
             let offset = index &+ Int(shifts >> (8 * index) & 0xFF)

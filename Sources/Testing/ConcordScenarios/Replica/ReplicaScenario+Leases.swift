@@ -27,6 +27,8 @@ extension ReplicaScenario {
         try cluster.pass(300)
         try apply(.lease(.evict(lease, ttlMilliseconds: left)), at: leader)
         try cluster.pass(400)
+        // This round tells the followers the cluster clock, which would otherwise be up to a heartbeat old.
+        try expect(cluster.send(read("/none"), to: leader), "notFound")
         try makeLeader(followers[0])
         let end = left + left * 3 / 100 + 1 - 400
         try expect("the expiry", in: end...end + 2) { followers[0].replica.state.leasesCount == 0 }

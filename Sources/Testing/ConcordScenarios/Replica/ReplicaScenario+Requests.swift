@@ -306,6 +306,8 @@ extension ReplicaScenario {
         cluster.cutOff = [followers[0]]
         try write(Int(count), at: leader)
         try cluster.pass(100)
+        // This round makes the leader hear from its followers now.
+        try expect(cluster.send(read("/none"), to: leader), "notFound")
         let view = try view(at: fork(among: [leader, followers[1]]))
         try expect(view.leader, leader.id, "the leader")
         for (shown, member) in zip(view.members.sorted { $0.name < $1.name }, cluster.members) {

@@ -87,7 +87,8 @@ extension ReservedBytes {
         unsafe target.initializeMemory(as: UInt8.self, repeating: 0x5C, count: 16)
         for index in 0..<8 {
             let offset = index &+ Int(shifts >> (8 * index) & 0xFF)
-            unsafe target.storeBytes(of: UInt8(truncatingIfNeeded: word >> (8 * index)), toByteOffset: offset, as: UInt8.self)
+            unsafe target.storeBytes(
+                of: UInt8(truncatingIfNeeded: word >> (8 * index)), toByteOffset: offset, as: UInt8.self)
         }
         count &-= 8 &- Int(shifts >> 56)
     }

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from launcher import PROGRAMS, Member, Process, check, concord, equal, until, urls
-from machines import CONSUL, NATIVE, Machine, cut_off, secure_cluster
+from machines import CONSUL, NATIVE, Machine, cut_off, secure_cluster, token
 from support import Service, becomes, stays
 
 
@@ -91,7 +91,7 @@ def refused_service(machine: Machine, member: Member) -> None:
     equal((told["faults"], len(told["members"])), ([], 3), "what a healthy agent tells")
     check(told["build"] in member.concord("machines", "list"), "the list lacks the agent's build")
     forbidden = machine.folder / "secret.json"
-    forbidden.write_text(json.dumps({"service": "secret", "port": 1, "token": Path("reader.token").read_text().strip()}))
+    forbidden.write_text(json.dumps({"service": "secret", "port": 1, "token": token("reader")}))
     refusal = machine.ask("PUT", f"{CONSUL}/v1/agent/reload", caller="admin")
     check(refusal.status == 400 and "secret.json, line 1" in refusal.text, f"a reload gets {refusal}")
     until(lambda: "m0: m0.d/secret.json" in member.concord("machines", "list"), "the list shows the fault")

@@ -179,8 +179,10 @@ final class QueryHub {
             guard mayWork else { break }
         }
         if queue.isEmpty { queue = [] }
-        let isFull = added.count > ConsulCallLimits.cachedRepliesMax || added.bytes > gateway.limits.cachedBytesMax
-        if isFull || gateway.now >= nextDrop { dropUnused() }
+        let isHeavy = added.bytes > gateway.limits.cachedBytesMax
+        // A blocked call needs its reply only when its wait ends, and no budget counts it until then.
+        if isHeavy { for view in index.all where view.pending.isEmpty && !view.isRendering { forgetAnswer(of: view) } }
+        if isHeavy || added.count > ConsulCallLimits.cachedRepliesMax || gateway.now >= nextDrop { dropUnused() }
     }
 
     /// - Returns: whether the views have seen all events.

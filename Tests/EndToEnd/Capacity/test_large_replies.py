@@ -57,11 +57,31 @@ class Site:
 
 def main() -> None:
     site = Site()
+    blocked_queries(site)
     slow_readers(site)
     prompt_readers(site)
     unread_results(site)
     large_deletion(site)
     listing_transactions(site)
+
+
+def blocked_queries(site: Site) -> None:
+    """A reply repeats the instance's tags with each check, and so has half a megabyte."""
+    site.ask(protocols.http("PUT /v1/services/wide/one", {
+        "lease": "none", "address": "10.0.0.1", "port": 1, "tags": [f"{tag:0200}" for tag in range(280)],
+        "checks": [{"name": f"c{number}", "report": True} for number in range(8)]}))
+    index = site.member.get("/v1/services/wide")["revision"] + 1
+    links = []
+    for number in range(500):
+        request = protocols.consul(f"GET /v1/health/service/wide?index={index}&n={number}")
+        links.append(site.connect("greedy", request))
+        links[-1].send(request)
+    site.ask(protocols.consul("GET /v1/health/service/wide"))
+    peak = site.member.process.memory() >> 20
+    for link in links:
+        link.close()
+    print(f"with 500 different blocked queries for large replies, the member has taken {peak} MiB")
+    check(peak < LIMIT_MIB // 2, "it keeps their replies")
 
 
 def slow_readers(site: Site) -> None:

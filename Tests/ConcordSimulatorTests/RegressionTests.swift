@@ -29,7 +29,7 @@ extension RareCase {
         case .diskFreedDuringPause: 315
         case .catchUpFromSlowDisk: 499
         case .leaderWithSlowClock: 979
-        case .equalWrites: 5
+        case .equalWrites: 8
         case .leaderOfOtherCluster: 2032
         case .stopOutOfTime: 12_041_677_322
         }

@@ -56,6 +56,8 @@ package struct OverloadLimits: Sendable {
     package static let inlineBytesMax = 512 << 10
     /// A read that waits for the worker counts with one part in this many of its size.
     package static let waitingResponseShare = 2
+    /// To free a result with more items than this takes longer than a few milliseconds.
+    static let inlineFreedItemsMax = 100_000
     /// What a node, an event or an instance counts towards that, besides its key and value.
     package static let itemBytes = ReplicaLimits.itemBytes
     /// The timeout of a shared read barrier, after which it must be requested again.

@@ -95,14 +95,15 @@ package final class ResponseQueue {
         while isWanted: @escaping () -> Bool, _ work: @escaping @Sendable (Result) -> Response,
         then finish: @escaping (Response?) -> Void
     ) {
-        // The worker frees the result, which may have very many items.
         var kept: Result? = result
         weak var own: ResponseWait?
         let wait = wait(for: size.peak, on: channel, while: isWanted) { [gateway] hasRoom in
             guard let wait = own, let result = kept.take() else { return }
             guard hasRoom else {
                 if isWanted() { finish(nil) }
-                return gateway.discard(result)
+                // Behind a busy worker, results that are given up would pile up without a charge.
+                if size.items > OverloadLimits.inlineFreedItemsMax { gateway.discard(result) }
+                return
             }
             gateway.offload({ work(result) }) { response in
                 wait.end()

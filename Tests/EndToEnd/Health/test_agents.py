@@ -98,8 +98,15 @@ def files(machine: Machine, member: Member) -> None:
     machine.process.signal(signal.SIGHUP)
     becomes(cron.statuses, {}, "the service of a removed file", 5)
     equal(db.listed(), ["db@one"], "the service of a file that has turned bad")
+
+    def faults_count() -> int:
+        return len(member.get("/v1/machines")["machines"][0]["agent"]["faults"])
+
+    becomes(faults_count, 2, "the faults that the cluster knows")
     (machine.folder / "consul.json").write_text(json.dumps({"service": {"name": "db", "port": 1, "check": script}}))
     (machine.folder / "bad.json").unlink()
+    machine.process.signal(signal.SIGHUP)
+    becomes(faults_count, 0, "the faults after the files are mended")
     print("service files of both forms are read on SIGHUP, and a bad one is named with its line")
 
 

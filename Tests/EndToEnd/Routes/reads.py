@@ -138,7 +138,7 @@ def concord_reads(state: State) -> Iterator[Read]:
         yield get("/v1/services", query=query, holds=b"", scans=LISTS_ALL, subject="services")
     yield get("/v1/machines", holds=b"", scans=LISTS_ALL, subject="services")
     yield get("/v1/machines/{name}", "own-machine", holds=b"", subject="services")
-    yield get("/v1/machines/{name}?neighbours", "own-machine", holds=b"", subject="services",
+    yield get("/v1/machines/{name}", "own-machine", "?neighbours", holds=b"", subject="services",
               scans="it ranks the names of all machines, and is asked the less often the more there are")
 
     yield get("/v1/auth/whoami", holds=b"admin")

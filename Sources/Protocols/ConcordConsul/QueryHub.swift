@@ -181,7 +181,9 @@ final class QueryHub {
         if queue.isEmpty { queue = [] }
         let isHeavy = added.bytes > gateway.limits.cachedBytesMax
         // A blocked call needs its reply only when its wait ends, and no budget counts it until then.
-        if isHeavy { for view in index.all where view.pending.isEmpty && !view.isRendering { forgetAnswer(of: view) } }
+        for view in isHeavy ? index.all : [] where !view.blocked.isEmpty && view.pending.isEmpty {
+            forgetAnswer(of: view)
+        }
         if isHeavy || added.count > ConsulCallLimits.cachedRepliesMax || gateway.now >= nextDrop { dropUnused() }
     }
 

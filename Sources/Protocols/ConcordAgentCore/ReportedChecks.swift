@@ -13,6 +13,7 @@ package struct CallerReport: Sendable {
 }
 
 /// Follows the checks that programs report, so that the agent can time them in an outage and tell the members afterwards.
+/// It follows only those with a TTL. A kept report is lost with the agent or the token, and any other check would pass for ever.
 struct ReportedChecks {
     struct Name: Hashable, Sendable {
         let instance: ServiceInstanceKey
@@ -24,7 +25,7 @@ struct ReportedChecks {
     }
 
     private struct Check {
-        var ttlMilliseconds: UInt64?
+        var ttlMilliseconds: UInt64
         var status: CheckStatus
         /// When the status was last known to hold.
         var confirmedAt: UInt64
@@ -34,7 +35,7 @@ struct ReportedChecks {
         /// Whether the members have yet to learn of the status.
         var isOwed = false
 
-        func hasExpired(now: UInt64) -> Bool { ttlMilliseconds.map { now >= confirmedAt + $0 } ?? false }
+        func hasExpired(now: UInt64) -> Bool { now >= confirmedAt + ttlMilliseconds }
     }
 
     private var checks: [Name: Check] = [:]
@@ -47,10 +48,10 @@ struct ReportedChecks {
         (checks, names) = ([:], [])
         for instance in instances {
             for stated in instance.checks {
-                guard case .reported(let ttl) = stated.definition.source else { continue }
+                guard case .reported(let ttl?) = stated.definition.source else { continue }
                 let name = Name(instance: instance.key, check: stated.definition.name)
                 let status = stated.status ?? stated.definition.initialStatus
-                var check = Check(status: status, confirmedAt: now)
+                var check = Check(ttlMilliseconds: ttl, status: status, confirmedAt: now)
                 if let known = earlier[name], known.report != nil {
                     let isRecent = now < known.confirmedAt + AgentLimits.callMilliseconds
                     if known.isOwed || isRecent || known.status == status && !known.hasExpired(now: now) {
@@ -65,9 +66,9 @@ struct ReportedChecks {
     }
 
     mutating func note(_ report: CallerReport, isDelivered: Bool, now: UInt64) {
-        guard let name = names.first(where: { $0.isMeant(by: report.stated) }) else { return }
+        guard let name = names.first(where: { $0.isMeant(by: report.stated) }), let known = checks[name] else { return }
         checks[name] = Check(
-            ttlMilliseconds: checks[name]?.ttlMilliseconds, status: report.stated.status, confirmedAt: now,
+            ttlMilliseconds: known.ttlMilliseconds, status: report.stated.status, confirmedAt: now,
             report: report, reason: report.stated.reason, isOwed: !isDelivered || sending == name)
     }
 
@@ -83,8 +84,7 @@ struct ReportedChecks {
     func troubles(now: UInt64) -> [(ServiceInstanceKey, CheckStatus)] {
         checks.compactMap { name, check in
             let status = check.hasExpired(now: now) ? .failing : check.status
-            return status == .passing || check.report == nil && check.ttlMilliseconds == nil
-                ? nil : (name.instance, status)
+            return status == .passing ? nil : (name.instance, status)
         }
     }
 

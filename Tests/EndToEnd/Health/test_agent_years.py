@@ -54,7 +54,11 @@ def outage(machine: Machine, member: Member) -> None:
 
     for name, ttl in ("sick", "1h"), ("well", "1h"), ("hung", "6s"):
         machine.register({"Name": name, "Port": 1, "Check": {"TTL": ttl}})
+    timeless = f"{NATIVE}/v1/services/timeless/one"
+    body = {"lease": "none", "address": machine.host, "port": 1, "checks": [{"name": "up", "report": True}]}
+    equal(machine.ask("PUT", timeless, body).status, 201, "a registration")
     time.sleep(1)
+    equal(machine.ask("PUT", f"{timeless}/checks/up", {"status": "passing"}).status, 200, "a report")
     for name in "sick", "well", "hung":
         equal((report("pass", name), verdict(name)), (200, 200), f"the report and the health of {name}")
     url = f"{NATIVE}/v1/services/well"
@@ -63,6 +67,7 @@ def outage(machine: Machine, member: Member) -> None:
     equal(polls[1:], [304, 304], "the answers to a poll")
     with cut_off([machine]):
         equal([report("fail", "sick"), report("pass", "well")], [200, 200], "reports in an outage")
+        equal(machine.ask("PUT", f"{timeless}/checks/up", {"status": "failing"}).status, 503, "a report without a TTL")
         equal(report("fail", "well", caller="reader"), 500, "a report of a token that has made none before")
         becomes(lambda: [verdict(name) for name in ("sick", "well", "hung")], [503, 200, 503], "the agent's verdicts")
         polled = machine.ask("GET", url, None, "app", "-H", f"If-None-Match: {tag}")

@@ -3281,6 +3281,44 @@ paths:
         "409": {$ref: "#/components/responses/OtherCluster"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
+  /v1/cluster/backup:
+    put:
+      tags: [cluster]
+      operationId: reportBackup
+      summary: Report how a backup job has ended
+      description: |
+        The doctor warns while the latest report is a failure, and when the next is late by a quarter of its period.
+        Needs `backups:read`, and feature level 7.
+      parameters:
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
+        - $ref: "#/components/parameters/idempotencyKey"
+        - $ref: "#/components/parameters/client"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/BackupReport"}
+            example: {every: 24h}
+      responses:
+        "200":
+          description: The report.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/BackupReport"}
+              example: {every: 24h}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "410": {$ref: "#/components/responses/ClientExpired"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "422": {$ref: "#/components/responses/IdempotencyConflict"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
   /v1/status:
     get:
       tags: [member]
@@ -4511,11 +4549,22 @@ components:
         build: {type: string}
         members: {type: array, items: {type: string}, description: The URLs that it was given.}
         faults: {type: array, items: {type: string}}
+        certificate_expiry_ms:
+          type: integer
+          minimum: 0
+          description: When its certificate, or the last authority that it trusts, expires, since 1970.
     MachineMetadata:
       type: object
       description: At most 4 KiB. A name has up to 128 letters, digits, `-` and `_`, and does not begin with `consul-`.
       maxProperties: 64
       additionalProperties: {type: string}
+    BackupReport:
+      type: object
+      required: [every]
+      additionalProperties: false
+      properties:
+        every: {type: string, description: "How often the job runs, as a duration, or `never` if it has ended."}
+        failure: {type: string, minLength: 1, description: Why this run has failed. A long one is shortened.}
     MachineChange:
       type: object
       required: [name, revision]
@@ -4940,6 +4989,10 @@ components:
         certificate: {type: string}
         expires_in_ms: {type: integer}
         previous_expires_in_ms: {type: integer}
+        previous_users: {type: array, items: {type: string}, description: Addresses that have yet to follow a rotation.}
+        used_ago_ms: {type: integer, description: A use that lasts is noted every ten minutes.}
+        previous_used_ago_ms: {type: integer, description: The latest use of an old secret.}
+        refused_ago_ms: {type: integer}
         requests_per_second: {type: integer}
     TokenList:
       type: object

@@ -127,6 +127,7 @@ import Testing
         "POST /v1/cluster/change": [Sample(#" {"remove":["000000000000000000000000000000ff"]}"#, status: 404)],
         "DELETE /v1/cluster/change": [Sample("", status: 409)],
         "PUT /v1/cluster/settings": [#" {"settings":{"clients_max":5}}"#],
+        "PUT /v1/cluster/backup": [#" {"every":"1h"}"#],
         "GET /v1/snapshot": ["", "?consistency=local"],
         "PUT /v1/auth/roles/{name}": [#" {"rights":[]}"#],
         "PUT /v1/auth/tokens/{id}": [#"-new {"roles":["admin"]}"#],

@@ -22,6 +22,7 @@ import Testing
         case (.delete, "/v1/locks/{path}"), (.delete, "/v1/services/{name}/{instance}"):
             return ("DELETE \(path)?lease=\(EndpointTableTests.lease)", "")
         case (.post, "/v1/txn"), (.post, "/v1/topics/{name}"): return ("POST \(path)", "{}")
+        case (.put, "/v1/cluster/backup"): return ("PUT \(path)", #"{"every":"1h"}"#)
         case (.put, "/v1/quotas"): return ("PUT \(path)?prefix=/a/", #"{"keys":1}"#)
         case (.delete, "/v1/quotas"): return ("DELETE \(path)?prefix=/a/", "")
         case (.post, "/v1/undo"): return ("POST \(path)", #"{"steps":[{"op":"put","key":"/a","value":""}]}"#)

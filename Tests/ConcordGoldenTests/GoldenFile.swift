@@ -139,7 +139,7 @@ func knownKinds(_ decode: (UInt8) throws(ByteError) -> Void) -> Set<UInt8> {
             "health-image", "lease-image", "machine-image", "machine-owners-image", "members-image", "operations",
             "peer-messages", "revocation-image",
             "schedule-image",
-            "shares-image", "state-image",
+            "shares-image", "sightings-image", "state-image",
             "topics-image",
             "zookeeper-image",
         ]

@@ -163,7 +163,7 @@ import Testing
 
     @Test(arguments: [0, 1]) mutating func `a full page announces another only if there is one`(excess: Int) {
         for number in 3..<AccessLimits.pageMax + excess { create("t\(number)") }
-        guard case .access(.tokens(let page, let hasMore)) = machine.answer(.access(.tokens(after: nil))) else {
+        guard case .access(.tokens(let page, _, let hasMore)) = machine.answer(.access(.tokens(after: nil))) else {
             Issue.record("the tokens were not listed")
             return
         }
@@ -177,7 +177,7 @@ import Testing
         }
         #expect(tokens.suffix(2) == [nil, .limitExceeded] && roles.suffix(2) == [nil, .limitExceeded])
         var ids: [[UInt8]] = []
-        while case .access(.tokens(let page, let hasMore)) = machine.answer(.access(.tokens(after: ids.last))) {
+        while case .access(.tokens(let page, _, let hasMore)) = machine.answer(.access(.tokens(after: ids.last))) {
             ids += page.map(\.id)
             if !hasMore { break }
         }

@@ -59,7 +59,7 @@ private func checkLog(_ command: Command) {
 /// Returns a plausible replica result. Nodes echo the requested key, whatever bytes it contains.
 private func result(_ body: ReplicaRequest.Body) -> ReplicaReply.Result {
     switch body {
-    case .write(.changeSettings, _, _), .write(.capacity, _, _):
+    case .write(.changeSettings, _, _), .write(.capacity, _, _), .write(.sighting, _, _):
         return applied(OperationResult(status: .settingsChanged, key: .root, node: nil, number: nil))
     case .write(.changeMembers, _, _):
         return applied(OperationResult(status: .memberChangeBegun, key: .root, node: nil, number: 3))

@@ -34,7 +34,8 @@ extension StateMachine {
             needed = guards.locks(guarding: key, andBelow: false)
         case .pathGuard(let change): needed = guards.locks(guarding: change.path, andBelow: true)
         case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access, .lease,
-            .lock, .service, .transaction, .topic, .expireNodes, .zooKeeper, .etcd, .consul, .capacity, .undo:
+            .lock, .service, .transaction, .topic, .expireNodes, .zooKeeper, .etcd, .consul, .capacity, .undo,
+            .sighting:
             break
         }
         try guards.check(command.tokens, against: locks, needed: needed)

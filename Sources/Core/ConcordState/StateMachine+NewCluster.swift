@@ -33,6 +33,8 @@ extension StateMachine {
         }
         beginEntry(epoch: epoch, clock: clock)
         idempotency.origins = OriginTable()
+        // The run that took this backup came after the one that failed.
+        sightingTable.backups.job.failure = ""
         let reserve = reserveLevels
         set(Room.unlimited)
         settleReserve(since: reserve, by: nil)

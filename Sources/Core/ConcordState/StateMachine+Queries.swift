@@ -20,7 +20,7 @@ extension StateMachine {
                 return try tree.changes(query, &budget).map { .history($0) } ?? .notFound
             case .access(let query):
                 try budget.spend(AccessLimits.pageMax * StateLimits.stepsPerNode)
-                return .access(access.answer(query, clock: clock))
+                return .access(access.answer(query, clock: clock, sightings))
             case .capacity(let query): return .capacity(try answer(query, &budget))
             case .undo(let query): return try answer(query, &budget)
             case .settings: return .settings(settings.all(at: featureLevel), featureLevel: featureLevel)

@@ -33,6 +33,8 @@ package struct StateMachine: Sendable {
     var writers = KnownCallers()
     /// Is set only while a command is applied.
     var sender = Sender()
+    @Indirect var sightingTable = SightingTable() { didSet { sightingsDigest = sightingTable.digest } }
+    private(set) var sightingsDigest: UInt128 = 0
     @Indirect var topics = TopicTable()
     var idempotency = IdempotencyTables()
     package internal(set) var membership = Membership()
@@ -273,6 +275,9 @@ extension StateMachine {
             return .outcome(settingsChanged)
         case .capacity(let operation):
             try perform(operation)
+            return .outcome(settingsChanged)
+        case .sighting(let operation):
+            perform(operation, wallMilliseconds: command.wallMilliseconds)
             return .outcome(settingsChanged)
         case .raiseFeatureLevel(let level):
             guard level >= featureLevel else {

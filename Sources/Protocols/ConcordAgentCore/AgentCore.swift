@@ -36,6 +36,7 @@ package struct AgentCore {
     private var keeper: MachineKeeper
     private var reconciler = Reconciler()
     private var witness = Witness()
+    private var trial = LentTokenTrial()
     private var memory: AgentMemory?
 
     package init(_ settings: Settings, seed: UInt64) {
@@ -60,7 +61,7 @@ package struct AgentCore {
                 reconciler.offerAgain()
                 witness.offerAgain()
             }
-            if lent != desk.lentToken { desk.found[.anonymousToken] = nil }
+            if lent != desk.lentToken { (desk.found[.anonymousToken], desk.found[.anonymousSecret]) = (nil, nil) }
             desk.token = own
             desk.lentToken = lent
         case .files(let files): reconciler.adopt(files)
@@ -76,6 +77,7 @@ package struct AgentCore {
             reconciler.recall(kept, desk.settings)
             desk.effects.members = kept.members(for: desk.settings)
         case .fault(let fault, let text): desk.found[fault] = text
+        case .certificate(let expiry): desk.certificateExpiry = expiry
         case .besideMember(let isBeside): witness.isBesideMember = isBeside
         case .address(let address, let isLocal): keeper.note(address, isLocal: isLocal, &desk)
         case .memberChanged:
@@ -86,6 +88,7 @@ package struct AgentCore {
             if keeper.receive(result, of: id, &desk) { reconciler.isStale = true }
             reconciler.receive(result, of: id, &keeper, &desk)
             witness.receive(result, of: id, &desk)
+            trial.receive(result, of: id, &desk)
             if desk.effects.members != nil { remember() }
         }
     }
@@ -103,7 +106,7 @@ package struct AgentCore {
         if let attachment = keeper.usableAttachment(now: now) {
             reconciler.advance(attachment, &desk)
             witness.advance(in: reconciler.view?.fleet, &desk)
-            deadline = min(deadline, reconciler.nextDeadline, witness.nextDeadline)
+            deadline = min(deadline, reconciler.nextDeadline, witness.nextDeadline, trial.advance(&desk))
         } else {
             reconciler.reported.expire(now: now)
             witness.lapse()
@@ -129,6 +132,8 @@ package enum AgentInput: Sendable {
     case recalled(AgentMemory)
     /// `nil` ends the fault.
     case fault(AgentFault, String?)
+    /// When its certificate, or the last of the authorities that it trusts, expires, since 1970.
+    case certificate(expiresAt: UInt64?)
     /// Whether a member runs on this machine; `nil` if that cannot be told.
     case besideMember(Bool?)
     /// Every call gets exactly one answer.
@@ -209,6 +214,7 @@ struct Desk {
     var now: UInt64 = 0
     var token: String?
     var lentToken: String?
+    var certificateExpiry: UInt64?
     var found: [AgentFault: String] = [:]
     var effects = AgentEffects()
     private var lastCall: AgentCall.ID = 0

@@ -181,7 +181,7 @@ struct Reconciler {
 
     private func describe(_ attachment: Attachment, _ desk: Desk) -> (Purpose, MemberRequest)? {
         guard let known = view?.fleet?.condition, describeAt <= desk.now,
-            let condition = AgentCondition(desk.settings, faults: desk.faults + files.faults),
+            let condition = AgentCondition(desk, faults: desk.faults + files.faults),
             case let stored = condition.stored, stored != known
         else { return nil }
         return (.describe(stored), attachment.request(telling: .condition(condition), desk))

@@ -59,6 +59,7 @@ package struct PendingReply: Sendable {
         case topic(waits: Bool)
         case history(withValues: Bool)
         indirect case capacity(CapacityReply)
+        indirect case backupJob(BackupReport)
 
         var isMemberChange: Bool {
             if case .memberChange = self { true } else { false }

@@ -31,6 +31,7 @@ enum Resource: UInt8, Sendable {
     case draining
     case check
     case machines, machine, departure
+    case backupJob
     case identity, accessInit, roles, role, tokens, token, rotation
     case transaction
     case nodeImport
@@ -50,6 +51,7 @@ enum Resource: UInt8, Sendable {
         case .change: "/v1/cluster/change"
         case .settings: "/v1/cluster/settings"
         case .snapshot: "/v1/snapshot"
+        case .backupJob: "/v1/cluster/backup"
         case .status: "/v1/status"
         case .version: "/v1/version"
         case .live: "/livez"
@@ -103,7 +105,8 @@ enum Resource: UInt8, Sendable {
             return
         }
         let resources: [Resource] = [
-            .root, .status, .ready, .live, .cluster, .leader, .change, .settings, .snapshot, .version, .leases,
+            .root, .status, .ready, .live, .cluster, .leader, .change, .settings, .snapshot, .backupJob, .version,
+            .leases,
             .keepAlives, .locks, .services, .watch, .transaction, .topics, .metrics, .nodeImport, .usage, .quotas,
             .activity, .doctor, .schedules, .guards, .undo, .undoRoom,
         ]
@@ -166,7 +169,7 @@ enum Action: UInt8, Sendable {
     case cancelMemberChange
     case readSettings
     case changeSettings
-    case readSnapshot
+    case readSnapshot, reportBackup
     case readStatus
     case readVersion
     case checkLive
@@ -211,7 +214,7 @@ enum Action: UInt8, Sendable {
     /// Whether the request may have a body.
     var takesBody: Bool {
         switch self {
-        case .changeAccess, .setQuota: true
+        case .changeAccess, .setQuota, .reportBackup: true
         case .readAccess, .removeAccess, .readCapacity, .removeQuota, .readActivity, .diagnose: false
         case .listMachines, .readMachine, .depart, .leave: false
         case .undo, .attach, .reportOfMachine: true
@@ -351,6 +354,7 @@ struct Endpoint: Sendable {
         Endpoint(.put, .machine, .attach, .inState(.services, .admin), [.attaching, .timeout]),
         Endpoint(.post, .machine, .reportOfMachine, .inState(.services, .admin), [.lease, .timeout]),
         Endpoint(.delete, .machine, .depart, .inState(.services, .admin), [.departure, .lease, .timeout]),
+        Endpoint(.put, .backupJob, .reportBackup, .inState(.backups, .read), [.timeout]),
     ]
 
     /// The position of `GET /v1/kv/{path}` in `all`.

@@ -125,6 +125,7 @@ package struct Endpoints: Sendable {
         case .readSettings: return readSettings(request, parameters)
         case .changeSettings: return try changeSettings(request, parameters)
         case .readSnapshot: return try readSnapshot(request, parameters, localMember)
+        case .reportBackup: return try reportBackup(request, parameters)
         case .readStatus: return .respond(status(request, localMember))
         case .readVersion: return .respond(version(request, localMember))
         case .readMetrics: return .respond(ImmediateReply(awaiting: .metrics([]), request))

@@ -71,7 +71,7 @@ package final class Gateway {
     var chargesBuffers = false
     private var rates = TokenRates()
     var callers = KnownCallers()
-    var oldSecrets = OldSecrets()
+    var sightings = PendingSightings()
     private var frontEnds: [any FrontEnd] = []
     /// Whether every front end `isIdle`, so that a turn need not call them.
     package private(set) var areFrontEndsIdle = false

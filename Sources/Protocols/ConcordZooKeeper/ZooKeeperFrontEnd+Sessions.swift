@@ -124,6 +124,8 @@ extension ZooKeeperFrontEnd {
         else { return }
         connection.deservesRenewal = false
         connection.isRenewing = true
+        // A session shows its token only once, but goes on using it.
+        gateway.attribute(connection.channel, to: connection.token ?? connection.channel.certificate)
         renewals.append(connection)
     }
 

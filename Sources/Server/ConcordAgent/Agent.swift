@@ -67,7 +67,7 @@ package final class Agent: Sendable {
     /// Notices what changes without a signal.
     func watch(pausingOn pause: Wakeup) -> Never {
         let began = SystemClock.monotonicMilliseconds()
-        var (wasLocal, wereUnreadable) = (true, false)
+        var (wasLocal, wereUnreadable, expiry) = (true, false, Int64.max)
         while true {
             let (standing, now) = (loop.standing, SystemClock.monotonicMilliseconds())
             if standing.datacenter != nil, let isLocal = isLocalAddress(standing.header.address) {
@@ -81,7 +81,9 @@ package final class Agent: Sendable {
                 loop.warnSparingly("agent_token_unreadable", "\(error)")
                 if !exchange(&wereUnreadable, with: true) { loop.post(.fault(.tokenFiles, "\(error)")) }
             }
-            _ = tls?.refreshed()
+            if let seconds = tls?.refreshed().expiry, exchange(&expiry, with: seconds) != seconds {
+                loop.post(.certificate(expiresAt: seconds < .max ? UInt64(clamping: seconds) * 1000 : nil))
+            }
             let hasTried = standing.datacenter != nil || now > began + AgentLimits.complaintMilliseconds
             if standing.isTokenRefused, hasTried { restartIfTokenIsCopy() }
             _ = pause.wait(milliseconds: Int32(AgentLimits.watchMilliseconds))

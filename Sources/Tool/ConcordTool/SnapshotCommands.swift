@@ -21,7 +21,7 @@ extension ToolDeclaration {
             .init("snapshot save monday.snapshot", "Save the state to a file"),
             .init("snapshot inspect monday.snapshot", "Verify and summarise a snapshot"),
         ],
-        subcommands: [saveSnapshot, inspectSnapshot])
+        subcommands: [saveSnapshot, inspectSnapshot, BackupReportDeclaration.command])
 
     private static let saveSnapshot = CommandDeclaration(
         "save", summary: "Saves the whole state to a file.",
@@ -60,6 +60,7 @@ extension Tool {
         switch parsed.command.last {
         case "save": try await saveSnapshot()
         case "inspect": inspectSnapshot()
+        case "report": try await reportBackup()
         default: preconditionFailure("a declared command has no implementation")
         }
     }

@@ -64,7 +64,7 @@ NO_READS = listed("concord", """
     PUT /v1/auth/roles/{name}, DELETE /v1/auth/roles/{name}, PUT /v1/auth/tokens/{id}, PATCH /v1/auth/tokens/{id},
     DELETE /v1/auth/tokens/{id}, POST /v1/auth/tokens/{id}/rotate, POST /v1/schedules/{path},
     PATCH /v1/schedules/{path}, DELETE /v1/schedules/{path}, POST /v1/machines/{name}/leave, PUT /v1/machines/{name},
-    POST /v1/machines/{name}, DELETE /v1/machines/{name}
+    POST /v1/machines/{name}, DELETE /v1/machines/{name}, PUT /v1/cluster/backup
 """) | listed("consul", """
     PUT /v1/kv/, DELETE /v1/kv/, PUT /v1/session/create, PUT /v1/session/destroy/, PUT /v1/catalog/register,
     PUT /v1/catalog/deregister, PUT /v1/agent/service/register, PUT /v1/agent/service/deregister/,

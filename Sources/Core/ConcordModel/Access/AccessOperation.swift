@@ -148,8 +148,8 @@ package enum AccessAnswer: Equatable, Sendable {
     case identity(Principal.Kind, AccessToken?, [AccessRole], isEnabled: Bool)
     case role(AccessRole?)
     case roles([AccessRole], hasMore: Bool)
-    case token(AccessToken?)
-    case tokens([AccessToken], hasMore: Bool)
+    case token(AccessToken?, TokenUsers)
+    case tokens([AccessToken], users: [TokenUsers], hasMore: Bool)
 }
 
 /// The rule that a change to the tokens or roles would break. It is the `number` of an `accessRule` refusal, so raw

@@ -33,6 +33,7 @@ extension Operation {
             operation.stepsCount > ModelLimits.stepsPerCommandMax ? ZNodeLimits.extensionsFeatureLevel : 3
         case .etcd: EtcdLimits.featureLevel
         case .undo: UndoLimits.featureLevel
+        case .sighting: SightingLimits.featureLevel
         case .capacity: CapacityLimits.featureLevel
         case .consul(let operation): operation.featureLevel
         case .access(.setRole(let role)) where role.needsLevel4: EtcdLimits.featureLevel
@@ -61,7 +62,7 @@ extension Operation {
             true
         case .put, .createSequential, .increment, .delete, .changeSettings, .changeMembers, .cancelMemberChange,
             .lease, .lock, .pathGuard, .service, .transaction, .topic, .access, .zooKeeper, .etcd, .consul, .capacity,
-            .undo:
+            .undo, .sighting:
             false
         }
     }
@@ -79,7 +80,8 @@ extension Operation {
         case .etcd(let operation): operation.isBulk
         case .consul(let operation): operation.isBulk
         case .put, .createSequential, .increment, .changeSettings, .raiseFeatureLevel, .changeMembers,
-            .cancelMemberChange, .memberInfo, .lease, .lock, .pathGuard, .service, .topic, .access, .capacity:
+            .cancelMemberChange, .memberInfo, .lease, .lock, .pathGuard, .service, .topic, .access, .capacity,
+            .sighting:
             false
         }
     }
@@ -92,7 +94,7 @@ extension Operation {
             true
         case .put, .createSequential, .increment, .delete, .changeSettings, .raiseFeatureLevel, .memberInfo, .lease,
             .lock, .pathGuard, .service, .transaction, .topic, .access, .expireNodes, .zooKeeper, .etcd, .consul,
-            .capacity, .undo:
+            .capacity, .undo, .sighting:
             false
         }
     }
@@ -111,7 +113,7 @@ extension Operation {
             .lock(.schedule(.startOccurrence)):
             true
         case .delete, .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .lease,
-            .lock, .pathGuard, .service, .topic, .access, .expireNodes, .capacity:
+            .lock, .pathGuard, .service, .topic, .access, .expireNodes, .capacity, .sighting:
             false
         }
     }

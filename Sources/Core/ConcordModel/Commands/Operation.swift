@@ -156,4 +156,5 @@ package enum Operation: Equatable, Sendable {
     indirect case consul(ConsulOperation)
     indirect case capacity(CapacityOperation)
     indirect case undo(UndoOperation)
+    indirect case sighting(SightingOperation)
 }

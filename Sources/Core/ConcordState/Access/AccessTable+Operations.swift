@@ -146,18 +146,19 @@ extension AccessTable {
 
     // MARK: Queries
 
-    func answer(_ query: AccessQuery, clock: UInt64) -> AccessAnswer {
+    func answer(_ query: AccessQuery, clock: UInt64, _ sightings: SightingTable) -> AccessAnswer {
         let limit = AccessLimits.pageMax
         switch query {
         case .barrier: return .barrier
         case .role(let name): return .role(roles.record(name)?.role)
-        case .token(let id): return .token(tokens.record(id)?.token)
+        case .token(let id): return .token(tokens.record(id)?.token, sightings.users(of: id))
         case .roles(let after):
             let found = roles.first(limit + 1, after: after) { _ in true }
             return .roles(found.prefix(limit).map(\.role), hasMore: found.count > limit)
         case .tokens(let after):
             let found = tokens.first(limit + 1, after: after) { _ in true }
-            return .tokens(found.prefix(limit).map(\.token), hasMore: found.count > limit)
+            let page = found.prefix(limit).map(\.token)
+            return .tokens(page, users: page.map { sightings.users(of: $0.id) }, hasMore: found.count > limit)
         case .identity(let principal):
             let identity = identify(principal, clock: clock)
             let held = (identity ?? identify(.anonymous, clock: clock))?.roles.map(\.role) ?? []

@@ -1,3 +1,4 @@
+import ConcordBytes
 import ConcordModel
 
 extension AccessTable {

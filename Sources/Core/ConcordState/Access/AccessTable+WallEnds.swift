@@ -1,3 +1,4 @@
+import ConcordBytes
 import ConcordModel
 
 // Ends tokens by the wall clock, so that one which has expired does not work again after an outage or a restore.

@@ -155,7 +155,8 @@ extension StateMachine {
         case .topic(.retain(let topic, _)), .topic(.delete(let topic)): missing(Right(.topics, .admin, topic), caller)
         case .changeSettings, .changeMembers, .cancelMemberChange, .capacity(.setQuota):
             missing(Right(.cluster, .admin), caller)
-        case .access: missing(Right(.auth, .admin), caller)
+        case .access, .sighting(.ofMember): missing(Right(.auth, .admin), caller)
+        case .sighting(.backupJob): missing(Right(.backups, .read), caller)
         case .etcd(let operation): missing(for: operation, caller)
         case .consul(let operation): missing(for: operation, caller)
         // No role lets a client send what only the leader may propose.

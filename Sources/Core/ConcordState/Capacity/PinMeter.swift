@@ -1,3 +1,4 @@
+import ConcordBytes
 import ConcordModel
 
 /// Measures the memory that only a copy of the state keeps alive, by following the changes of the state itself.

@@ -42,6 +42,8 @@ package enum StateImage {
         case quota = 20
         case charge = 21
         case revocation = 22
+        case users = 23
+        case backups = 24
 
         /// Whether the globals declare the number of such records. For later kinds, the state hash reveals a missing one.
         var isCounted: Bool { rawValue <= Kind.pathGuard.rawValue }

@@ -90,6 +90,13 @@ package struct StateImageReader: Sendable {
             case .quota(let quota): try take(quota)
             case .charge(let charge): try take(charge)
             case .revocation(let revocation): try take(revocation)
+            case .users(let users):
+                try enterSightings(.users, at: users.token)
+                state.sightingTable.set(users)
+            case .backups(let backups):
+                try enterSightings(.backups, at: [])
+                guard backups != BackupHistory() else { throw .inconsistent("an empty record of backups") }
+                state.sightingTable.backups = backups
             }
         }
     }
@@ -235,6 +242,14 @@ package struct StateImageReader: Sendable {
             throw .inconsistent("a revocation above the feature level")
         }
         state.accessTable.revokedCertificates.add(revocation.name, at: revocation.milliseconds)
+    }
+
+    private mutating func enterSightings(_ kind: StateImage.Kind, at key: [UInt8]) throws(StateImageError) {
+        try enter(kind)
+        try checkAscending(to: key)
+        guard state.featureLevel >= SightingLimits.featureLevel else {
+            throw .inconsistent("a sighting above the feature level")
+        }
     }
 
     private mutating func take(_ space: EtcdSpace) throws(StateImageError) {

@@ -41,6 +41,8 @@ enum StateImageRecord {
     case quota(QuotaRecord)
     case charge(ChargeRecord)
     case revocation(RevocationRecord)
+    case users(UsersRecord)
+    case backups(BackupHistory)
 
     /// - Parameter hasShares: whether the feature level allows accounts.
     init(decoding reader: inout ByteReader, hasShares: Bool) throws(ByteError) {
@@ -72,6 +74,8 @@ enum StateImageRecord {
         case .quota: self = .quota(try QuotaRecord(decoding: &reader))
         case .charge: self = .charge(try ChargeRecord(decoding: &reader))
         case .revocation: self = .revocation(try RevocationRecord(decoding: &reader))
+        case .users: self = .users(try UsersRecord(decoding: &reader))
+        case .backups: self = .backups(try BackupHistory(decoding: &reader))
         }
     }
 }

@@ -42,6 +42,8 @@ struct StateRecordCursor: Sendable {
             ListWalk(state.tree.quotas.records),
             IndexWalk(state.tree.charges.records),
             IndexWalk(state.access.revokedCertificates.records),
+            IndexWalk(state.sightings.records),
+            ListWalk(state.sightings.backups == BackupHistory() ? [] : [state.sightings.backups]),
         ]
         walks.reverse()
         recordsCount = walks.reduce(0) { $0 &+ $1.count }

@@ -1,3 +1,4 @@
+import ConcordBytes
 import ConcordModel
 
 /// Who is charged for a record. It is a hash of a token's id, so it survives a rotation and takes no allocation.
@@ -127,9 +128,4 @@ extension PoolLevel {
 extension SharedPool {
     var isReserve: Bool { self == .reserveBytes || self == .reserveNodes }
     var isOfRetries: Bool { self == .clients || self == .idempotencyKeys || self == .idempotencyBytes }
-}
-
-extension UInt64 {
-    /// Subtracts, and stops at 0.
-    func reduced(by other: UInt64) -> UInt64 { self - Swift.min(self, other) }
 }

@@ -1,3 +1,4 @@
+import ConcordBytes
 package import ConcordModel
 
 // The requests and responses under /v1/auth.
@@ -216,9 +217,20 @@ package struct TokenDocument: Codable, Equatable, Sendable {
     package var expiresInMilliseconds: UInt64?
     package var previousExpiresInMilliseconds: UInt64?
     package var requestsPerSecond: UInt64?
+    package var usedAgoMilliseconds: UInt64?
+    package var previousUsedAgoMilliseconds: UInt64?
+    package var refusedAgoMilliseconds: UInt64?
+    /// The addresses that have yet to follow a rotation.
+    package var previousUsers: [String]?
 
     /// - Parameter clock: the current time on the cluster clock.
-    package init(_ token: AccessToken, clock: UInt64) {
+    package init(_ token: AccessToken, _ users: TokenUsers = TokenUsers(), clock: UInt64) {
+        func age(_ time: UInt64) -> UInt64? { time == 0 ? nil : clock.reduced(by: time) }
+        usedAgoMilliseconds = age(users.usedAt)
+        previousUsedAgoMilliseconds = age(users.oldUsedAt)
+        refusedAgoMilliseconds = age(users.refusedAt)
+        let behind = users.behind(token, clock: clock).map { String(decoding: $0.address, as: UTF8.self) }
+        previousUsers = behind.isEmpty ? nil : behind.sorted()
         id = String(decoding: token.id, as: UTF8.self)
         roles = token.roles.map { String(decoding: $0, as: UTF8.self) }
         if case .certificate(let name) = token.proof { certificate = String(decoding: name, as: UTF8.self) }
@@ -231,6 +243,10 @@ package struct TokenDocument: Codable, Equatable, Sendable {
         case id, roles, certificate
         case expiresInMilliseconds = "expires_in_ms"
         case previousExpiresInMilliseconds = "previous_expires_in_ms"
+        case usedAgoMilliseconds = "used_ago_ms"
+        case previousUsedAgoMilliseconds = "previous_used_ago_ms"
+        case refusedAgoMilliseconds = "refused_ago_ms"
+        case previousUsers = "previous_users"
         case requestsPerSecond = "requests_per_second"
     }
 }

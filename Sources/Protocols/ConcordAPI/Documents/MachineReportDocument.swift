@@ -1,3 +1,4 @@
+import ConcordBytes
 package import ConcordModel
 import ConcordText
 
@@ -7,6 +8,13 @@ package struct AgentCondition: Codable, Equatable, Sendable {
     /// The URLs that it was given.
     package var members: [String]
     package var faults: [String]
+    /// When its certificate, or the last of the authorities that it trusts, expires, since 1970.
+    package var certificateExpiry: UInt64?
+
+    private enum CodingKeys: String, CodingKey {
+        case build, members, faults
+        case certificateExpiry = "certificate_expiry_ms"
+    }
 
     package init(build: String, members: [String], faults: [String]) {
         self.build = build
@@ -20,6 +28,12 @@ package struct AgentCondition: Codable, Equatable, Sendable {
             return nil
         }
         self = read
+    }
+
+    /// Reads that one member of `stored`. To decode the conditions of a whole fleet would take long.
+    package static func certificateExpiry(in stored: [UInt8]) -> UInt64? {
+        guard let name = stored.firstRange(of: Array(#""certificate_expiry_ms":"#.utf8)) else { return nil }
+        return DecimalDigits.number(stored[name.upperBound...].prefix { $0.isASCIIDigit })
     }
 
     /// As the state keeps it.

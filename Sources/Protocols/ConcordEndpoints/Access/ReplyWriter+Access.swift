@@ -25,22 +25,24 @@ extension ReplyWriter {
     }
 
     func write(_ answer: AccessAnswer, into writer: inout ByteWriter) {
-        func document(_ token: AccessToken) -> TokenDocument { TokenDocument(token, clock: localMember.access.clock) }
+        let clock = localMember.access.clock
         let json: [UInt8]
         switch answer {
         case .barrier: return writeMismatch(into: &writer)
         case .role(nil): return write(Problem(broken: .roleNotFound), into: &writer)
-        case .token(nil): return write(Problem(broken: .tokenNotFound), into: &writer)
+        case .token(nil, _): return write(Problem(broken: .tokenNotFound), into: &writer)
         case .role(let role?): json = JSONDocument.encode(RoleDocument(role))
-        case .token(let token?): json = JSONDocument.encode(document(token))
+        case .token(let token?, let users): json = JSONDocument.encode(TokenDocument(token, users, clock: clock))
         case .roles(let roles, let hasMore):
             json = JSONDocument.encode(RoleListDocument(roles: roles.map { RoleDocument($0) }, hasMore: hasMore))
-        case .tokens(let tokens, let hasMore):
-            json = JSONDocument.encode(TokenListDocument(tokens: tokens.map(document), hasMore: hasMore))
+        case .tokens(let tokens, let users, let hasMore):
+            let documents = zip(tokens, users).map { TokenDocument($0, $1, clock: clock) }
+            json = JSONDocument.encode(TokenListDocument(tokens: documents, hasMore: hasMore))
         case .identity(let kind, let token, let roles, let isEnabled):
             json = JSONDocument.encode(
                 IdentityDocument(
-                    enabled: isEnabled, kind: kind, token: token.map(document), roles: roles.map { RoleDocument($0) }))
+                    enabled: isEnabled, kind: kind, token: token.map { TokenDocument($0, clock: clock) },
+                    roles: roles.map { RoleDocument($0) }))
         }
         begin(200, into: &writer)
         write(json: json, into: &writer)

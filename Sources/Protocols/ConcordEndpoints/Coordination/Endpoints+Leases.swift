@@ -42,7 +42,8 @@ extension Endpoints {
             .changeMembers, .cancelMemberChange, .readSettings, .changeSettings, .readSnapshot, .readStatus,
             .listMachines, .readMachine, .attach, .reportOfMachine, .depart, .leave, .readVersion, .checkLive,
             .checkReady, .readAccess, .changeAccess, .removeAccess,
-            .readMetrics, .readCapacity, .setQuota, .removeQuota, .readActivity, .diagnose, .undo, .readForUndo:
+            .readMetrics, .readCapacity, .setQuota, .removeQuota, .readActivity, .diagnose, .undo, .readForUndo,
+            .reportBackup:
             preconditionFailure("a tree or cluster request was routed to the coordination handlers")
         }
     }

@@ -77,7 +77,6 @@ extension HTTPFrontEnd {
         transfer.stream.end()
         connection.channel.isDownloading = false
         releaseBackup(of: connection)
-        gateway.notices.append(
-            .backupEnded(bytes: transfer.bytes, milliseconds: gateway.now - transfer.begunAt, abortReason: abortReason))
+        gateway.endBackup(bytes: transfer.bytes, begunAt: transfer.begunAt, abortReason: abortReason)
     }
 }

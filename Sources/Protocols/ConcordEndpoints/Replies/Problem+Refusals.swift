@@ -282,7 +282,8 @@ extension Problem {
             "the value is not a decimal 64-bit number as this API writes it, or the sum would not be one"
         case .sequential:
             "the next sequential names are already taken, or the client has already marked this seq as done"
-        case .increment, .put, .delete, .node, .list, .cluster, .leader, .settings, .snapshot, .changeSettings,
+        case .increment, .put, .delete, .node, .list, .cluster, .leader, .settings, .snapshot, .backupJob,
+            .changeSettings,
             .memberChange, .access, .coordination, .watch, .transaction, .nodeImport, .topic, .history, .capacity,
             .undo:
             "the client has already marked this seq as done; never reuse a seq"

@@ -49,6 +49,9 @@ extension ReplyWriter {
             } else if case .capacity(.change(let quota)) = pending.kind {
                 begin(200, into: &writer)
                 write(json: JSONDocument.encode(QuotaDocument(quota)), into: &writer)
+            } else if case .backupJob(let report) = pending.kind {
+                begin(200, into: &writer)
+                write(json: JSONDocument.encode(report), into: &writer)
             } else if pending.kind.isMemberChange {
                 begin(200, into: &writer)
                 let number = UInt64(clamping: result.number ?? 0)
@@ -78,7 +81,7 @@ extension ReplyWriter {
             finishJSON(into: &writer) { $0.writeDeletionDocument(node, deletedCount: count) }
         case .put, .node, .list, .cluster, .leader, .settings, .snapshot, .changeSettings, .memberChange, .access,
             .coordination,
-            .watch, .transaction, .nodeImport, .topic, .history, .capacity, .undo:
+            .watch, .transaction, .nodeImport, .topic, .history, .capacity, .undo, .backupJob:
             finishJSON(into: &writer) { $0.writeNodeDocument(node, withValue: false) }
         }
     }

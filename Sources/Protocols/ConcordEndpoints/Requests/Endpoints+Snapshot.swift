@@ -4,7 +4,8 @@ import ConcordHTTP
 import ConcordModel
 import ConcordReplica
 
-// The handler for `GET /v1/snapshot`, which streams the whole state as a snapshot file.
+// The handlers for `GET /v1/snapshot`, which streams the whole state as a snapshot file, and for the report of the job that
+// saves it.
 
 extension Endpoints {
     func readSnapshot(
@@ -20,6 +21,20 @@ extension Endpoints {
             .backup(parameters.consistency, minimum: parameters.minRevision),
             timeoutMilliseconds: parameters.timeoutMilliseconds,
             PendingReply(.snapshot(isChunked: !request.isHTTP10), .root, request))
+    }
+
+    func reportBackup(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
+        try EndpointLimits.check(documentOf: request)
+        var report = try JSONDocument.decodeRequest(BackupReport.self, from: request.body)
+        let period = DurationText.milliseconds(ArraySlice(report.every.utf8)) ?? 0
+        guard (1...AccessLimits.ttlMillisecondsMax).contains(period) || report.every == "never" else {
+            throw Problem(.invalidRequest, "every must be a duration from 1ms to 87600h, or never")
+        }
+        guard report.failure != "" else { throw Problem(.invalidRequest, "failure must give a reason, or be absent") }
+        report.failure = report.failure.map { HealthCheck.shortened(TokenText.redacted($0)) }
+        return try write(
+            .sighting(.backupJob(failure: report.failure ?? "", periodMilliseconds: period)), .backupJob(report), .root,
+            request, parameters)
     }
 }
 

@@ -169,7 +169,7 @@ extension EtcdCall {
                 send(message)
             }
             guard !isEnded else {
-                gateway.notices.append(.backupEnded(bytes: count, milliseconds: gateway.now - since, abortReason: nil))
+                gateway.endBackup(bytes: count, begunAt: since, abortReason: nil)
                 return end(.ok)
             }
             if isOpen { onDrain = { [self] in send(backup, sentBytes: count, since: since) } }

@@ -23,11 +23,7 @@ package struct Diagnosis {
         self.wallMilliseconds = wallMilliseconds
         self.namesTokens = namesTokens
         // These come first, because only here may they name a token.
-        let naming =
-            gateway.map {
-                MemberFault.shortages(of: $0, namesTokens: namesTokens)
-                    + MemberFault.oldSecrets(at: $0, namesTokens: namesTokens)
-            } ?? []
+        let naming = gateway.map { MemberFault.shortages(of: $0, namesTokens: namesTokens) } ?? []
         checkConsensus(changedAt: replica.accessGate.lastLoggedChange ?? state.lastChangeWallMilliseconds)
         for member in members { check(member) }
         checkReports(ownFaults: naming + replica.ownFaults)
@@ -37,6 +33,8 @@ package struct Diagnosis {
         checkVersions()
         checkSpace()
         checkAccess()
+        checkTokenUsers()
+        checkBackups()
         if let gateway { checkSchedules(zones: gateway.environment.zones) }
     }
 
@@ -254,9 +252,13 @@ package enum DiagnosisLimits {
     static let lostLeadersMin = 4
     /// A pool counts as short for this long after a refusal.
     static let shortageMilliseconds: UInt64 = 10_000
-    /// The use of an old secret is shown for this long after its connection's first request with it, or while that lasts.
-    static let oldSecretMilliseconds: UInt64 = 600_000
-    static let oldSecretUsersMax = 256
+    /// How often a member logs what it has seen of tokens and backups, if that is new, and how much it gathers meanwhile.
+    static let sightingMilliseconds: UInt64 = 5000
+    static let pendingSightingsMax = 8192
+    /// The tokens that a diagnosis looks at for old and refused secrets.
+    static let troubledTokensMax = 100
+    /// How often a member looks at all machines.
+    static let machinesMilliseconds: UInt64 = 3000
     /// The findings of one kind.
     static let subjectsMax = 10
     /// A disk needs this beside twice the state and its history, for the log until the next snapshot.

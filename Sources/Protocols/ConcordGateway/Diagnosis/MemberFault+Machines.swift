@@ -5,9 +5,10 @@ package import ConcordState
 
 extension MemberFault {
     /// This decodes every machine, so it should run beside the event loop.
-    package static func ofMachines(in state: StateMachine) -> [MemberFault] {
+    package static func ofMachines(in state: StateMachine, wallMilliseconds: UInt64) -> [MemberFault] {
         let present = state.machines.filter { $0.departure == nil }
-        return [silent(among: present), troubled(among: present)].compactMap { $0 }
+        return [silent(among: present), troubled(among: present), expiring(among: present, at: wallMilliseconds)]
+            .compactMap { $0 }
     }
 
     /// A few machines of a large fleet are always down. If half of them are, the cause is probably a common one.
@@ -30,6 +31,20 @@ extension MemberFault {
             "The agents of \(troubled.count) of \(present.count) machines report faults. That of "
                 + "\(String(decoding: first.machine.name, as: UTF8.self)) says: \(HealthCheck.shortened(fault))",
             advice: "'concord machines list' shows all of them. Mend each on its machine, and reload the agent there.")
+    }
+
+    /// An agent that is locked out can tell nothing, so its last word counts.
+    private static func expiring(among present: [StoredMachine], at now: UInt64) -> MemberFault? {
+        let near = present.compactMap { stored in
+            AgentCondition.certificateExpiry(in: stored.condition).map { (expiry: $0, name: stored.machine.name) }
+        }.filter { $0.expiry < now + DiagnosisLimits.expiryMilliseconds }
+        guard let first = near.min(by: { $0.expiry < $1.expiry }) else { return nil }
+        let when = first.expiry > now ? "expires in \(Diagnosis.span(first.expiry - now))" : "has expired"
+        return MemberFault(
+            "agent_certificate_expires", first.expiry > now ? .warning : .error, subject: "",
+            "A certificate or the authority of the agent on \(String(decoding: first.name, as: UTF8.self)) \(when)"
+                + (near.count > 1 ? ", and \(near.count - 1) other agents follow." : "."),
+            advice: "Replace the files of --tls-cert, --tls-key and --tls-ca there. The agent notices them by itself.")
     }
 }
 

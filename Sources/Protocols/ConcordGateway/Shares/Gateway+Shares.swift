@@ -58,17 +58,22 @@ extension Gateway {
     package func attribute(_ channel: Channel, to caller: Principal, asEtcd: Bool = false) {
         guard member.access.isEnabled else { return }
         let share = channel.share
-        if share.accessVersion == member.access.version, share.caller.bytes == caller.bytes { return }
+        if share.accessVersion == member.access.version, share.caller.bytes == caller.bytes,
+            share.round == sightings.round
+        {
+            return
+        }
         reattribute(channel, to: caller, asEtcd: asEtcd)
     }
 
     @inline(never) private func reattribute(_ channel: Channel, to caller: Principal, asEtcd: Bool) {
         let share = channel.share
         let identity = member.access.identify(caller, asEtcd: asEtcd, &callers)
-        if let token = identity?.token { oldSecrets.note(caller, of: token, on: channel, now: now) }
+        sight(caller, proving: identity?.token, on: channel)
         // A token could otherwise shed its watches with one anonymous call.
         guard let old = share.user, !channel.origin.isAdmin, !(old.isToken && share.isWaiting) else { return }
         share.caller = caller
+        share.round = sightings.round
         share.accessVersion = member.access.version
         let name = identity?.token.map { PoolUser.Name.token($0.id) } ?? .address(channel.origin.address)
         if name != old.name { pools.move(share, to: name) }

@@ -63,6 +63,8 @@ package final class ChannelShare {
     /// The caller that `user` stands for, in this version of the tokens.
     var caller = Principal.anonymous
     var accessVersion: UInt128 = 0
+    /// The round of sightings in which that caller was last seen.
+    var round: UInt32 = 0
     /// The connections of the channel's port, if that limits them.
     var places: MemberPool?
     /// Whether the connection came while its port was full. It is judged again whenever its user changes.

@@ -10,6 +10,19 @@ extension LogDump {
         if !principal.name.isEmpty { writeText("caller_name", Array(principal.name), into: &writer) }
     }
 
+    static func write(_ operation: SightingOperation, into writer: inout ByteWriter) {
+        switch operation {
+        case .ofMember(let shown, let hasSentBackup):
+            writer.writeRaw(",\"operation\":\"note_sightings\"")
+            writeNumber("tokens_shown", UInt64(shown.count), into: &writer)
+            if hasSentBackup { writer.writeRaw(",\"backup_sent\":true") }
+        case .backupJob(let failure, let period):
+            writer.writeRaw(",\"operation\":\"report_backup\"")
+            writeText("failure", Array(failure.utf8), into: &writer)
+            writeNumber("period_ms", period, into: &writer)
+        }
+    }
+
     static func write(_ operation: AccessOperation, into writer: inout ByteWriter) {
         let (name, id): (String, [UInt8]?) =
             switch operation {

@@ -20,8 +20,7 @@ final class FaultKeeper {
     private var hungRounds = 0
     private var unreadyRounds = 0
     private var present: [MemberFault] = []
-    private var machineFaults: [MemberFault] = []
-    private var isCountingMachines = false
+    private let examiner = Examiner()
     /// When each finding that still holds is logged again.
     private var repeats: [[String?]: UInt64] = [:]
 
@@ -51,14 +50,12 @@ final class FaultKeeper {
         }
         faults += logged + peerTroubles.map { MemberFault($0, at: name) }
         faults += MemberFault.shortages(of: gateway, namesTokens: false)
-        faults += MemberFault.oldSecrets(at: gateway, namesTokens: false)
-        if gateway.member.isHealthy { faults += machineFaults }
-        present = faults
+        examiner.examine(member)
+        present = faults + examiner.faults
         report(to: member)
 
         guard now >= nextDiagnosis else { return }
         nextDiagnosis = now + ServerLimits.diagnosisMilliseconds
-        countMachines(in: replica.state, gateway)
         logFindings(of: member, except: logged.map(\.id))
     }
 
@@ -70,17 +67,6 @@ final class FaultKeeper {
     private func report(to member: Member) {
         let (wall, age) = (member.gateway.wallMilliseconds, check.age(now: member.gateway.now))
         member.step(.examined(HealthReport(wallMilliseconds: wall, checkedMilliseconds: age, faults: present)))
-    }
-
-    private func countMachines(in state: StateMachine, _ gateway: Gateway) {
-        guard !isCountingMachines, state.machinesCount > 0 || !machineFaults.isEmpty else { return }
-        isCountingMachines = true
-        gateway.offload(
-            { MemberFault.ofMachines(in: state) },
-            then: { [self] in
-                machineFaults = $0
-                isCountingMachines = false
-            })
     }
 
     /// Another member's fault is in that member's log. A member that is not ready may have an old state.

@@ -115,6 +115,7 @@ struct MetricsPage {
         page.add(.gauge, "concord_locks", state.locksCount, "Held locks.")
         metrics.oldestLocks.write(state, wallMilliseconds: SystemClock.wallMilliseconds(), to: &page)
         page.addMachines(state)
+        page.addBackups(state.sightings.backups)
         page.addSchedules(state, wallMilliseconds: SystemClock.wallMilliseconds(), zones: zones)
         flag(
             "concord_state_diverged", status.agreement == .diverged || status.agreement == .divided,

@@ -208,6 +208,9 @@ extension RequestGenerator {
                 "observers": assigned == "observers" ? [stranger] : nil,
                 "priorities": assigned == "priorities" ? priorities : nil,
             ]
+        case 10:
+            request = APIRequest("PUT", "/v1/cluster/backup")
+            request.document = ["every": pick(["24h", "never"]), "failure": maybe(50, "the share is gone")]
         default: break
         }
         return request

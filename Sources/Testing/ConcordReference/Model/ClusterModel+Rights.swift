@@ -95,7 +95,7 @@ extension ClusterModel {
                 request["prefix"].map { "/" + $0 } ?? path)
         case "auth": return request.template == "/v1/auth/whoami" || may("auth", isRead ? "read" : "admin")
         case "usage" where request["prefix"] != nil: return may("kv", "read", request["prefix"])
-        case "snapshot": return may("backups", "read")
+        case "cluster" where request.template == "/v1/cluster/backup", "snapshot": return may("backups", "read")
         default: return may("cluster", isRead ? "read" : request.movesLeader ? "write" : "admin")
         }
     }

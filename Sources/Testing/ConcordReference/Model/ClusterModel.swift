@@ -116,6 +116,7 @@ struct ClusterModel {
             for (name, value) in request.body["settings"]?.members ?? [:] { settings[name] = value.number }
             if setting("service_panic_percent") != panic { commit() }
             return ModelReply(200, request.body)
+        case "PUT /v1/cluster/backup": return ModelReply(200, request.body)
         case "GET /v1/cluster":
             return some(["feature_level": featureLevel, "members": JSON.any, "cluster_id": JSON.any])
         case "POST /v1/cluster/leader":

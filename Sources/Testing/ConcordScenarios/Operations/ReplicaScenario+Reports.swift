@@ -148,7 +148,8 @@ extension ReplicaScenario {
         try site.apply(.service(.machine(.depart(machine: [0x65], pick(.stopped, .left), lease: leases[4]))))
         for (lease, severity) in zip(leases, [nil, .notice, .warning] as [MemberFault.Severity?]) {
             try expect(
-                MemberFault.ofMachines(in: site.state).first?.severity, severity, "the finding of silent machines")
+                MemberFault.ofMachines(in: site.state, wallMilliseconds: 0).first?.severity, severity,
+                "the finding of silent machines")
             try site.apply(.lease(.revoke(lease)))
         }
 

@@ -233,7 +233,7 @@ extension StateScenario {
             guard
                 case .access(.roles(let roles, left > 100)) = state.answer(
                     .access(.roles(after: bytes("r\(1999 - left)")))),
-                case .access(.tokens(let tokens, left > 100)) = state.answer(
+                case .access(.tokens(let tokens, _, left > 100)) = state.answer(
                     .access(.tokens(after: bytes("t\(19_999 - left)")))),
                 roles.count == 100, tokens.count == 100
             else { throw Violation("the page of \(left) roles or tokens is wrong") }

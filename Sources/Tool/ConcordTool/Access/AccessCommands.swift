@@ -72,6 +72,20 @@ extension Tool {
 
     private func changeToken(_ id: String, secret: String) async throws(ConcordError) -> ExitCode {
         guard TokenText.isName(id.utf8) else { return failUsage("a token's id has \(TokenText.nameRule)") }
+        var secret = secret
+        if let file = parsed[AccessDeclaration.from] {
+            let text: String
+            do throws(TextInput.Failure) {
+                text = try TextInput.read(file, bytesMax: TokenText.fileBytesMax)
+            } catch {
+                return fail("\(Tool.sanitized(file)) \(error.reason)")
+            }
+            let token = TokenText.token(inFile: Array(text.utf8))
+            secret = String(token?.suffix(2 * TokenText.secretBytes) ?? "")
+            guard token == TokenText.token(id: id, secret: secret) else {
+                return fail("\(Tool.sanitized(file)) must hold the token \(id), and nothing else")
+            }
+        }
         var request = TokenRequest(
             roles: parsed[AccessDeclaration.roles], ttl: parsed[AccessDeclaration.ttl],
             requestsPerSecond: parsed[AccessDeclaration.rate].map { UInt64($0) })
@@ -82,8 +96,9 @@ extension Tool {
             request.certificate = parsed[AccessDeclaration.certificate]
             if request.certificate == nil {
                 request.secret = secret
-            } else if parsed[AccessDeclaration.out] != nil {
-                return failUsage("with '--certificate' there is no secret to write to '--out'")
+            } else if parsed[AccessDeclaration.out] ?? parsed[AccessDeclaration.from] != nil {
+                return failUsage(
+                    "with '--certificate' there is no secret to write to '--out', or to take with '--from'")
             }
             return try await changeAccess("PUT", "tokens/\(URLComponent.encoded(id))", JSONDocument.encode(request))
         case "update":
@@ -94,17 +109,27 @@ extension Tool {
                 return failUsage("give at least one of '--role', '--ttl', '--rate' and '--trust-earlier'")
             }
             return try await changeAccess("PATCH", "tokens/\(URLComponent.encoded(id))", JSONDocument.encode(request))
-        case "rotate":
-            let rotation = RotationRequest(overlap: parsed[AccessDeclaration.overlap], secret: secret)
-            do throws(ConcordError) {
-                return try await changeAccess(
-                    "POST", "tokens/\(URLComponent.encoded(id))/rotate", JSONDocument.encode(rotation))
-            } catch {
-                throw error.outcomeUnknown ? keep(TokenText.token(id: id, secret: secret), after: error) : error
-            }
+        case "rotate": return try await rotate(id, to: secret)
         case "revoke": return try await changeAccess("DELETE", "tokens/\(URLComponent.encoded(id))", nil)
         default: preconditionFailure("a declared command has no implementation")
         }
+    }
+
+    private func rotate(_ id: String, to secret: String) async throws(ConcordError) -> ExitCode {
+        let path = "tokens/\(URLComponent.encoded(id))"
+        let rotation = RotationRequest(overlap: parsed[AccessDeclaration.overlap], secret: secret)
+        do throws(ConcordError) {
+            let ended = try await changeAccess("POST", path + "/rotate", JSONDocument.encode(rotation))
+            guard ended == .success, !isJSON else { return ended }
+        } catch {
+            let isOnlyCopy = error.outcomeUnknown && parsed[AccessDeclaration.from] == nil
+            throw isOnlyCopy ? keep(TokenText.token(id: id, secret: secret), after: error) : error
+        }
+        if let users = try? await client.accessRequest(TokenDocument.self, "GET", path).previousUsers {
+            console.writeError(
+                "Yet to follow: \(Tool.sanitized(users.joined(separator: ", "))). 'concord token list' keeps track.\n")
+        }
+        return .success
     }
 
     /// Hands over the token of a rotation that may have taken effect. A caller who has rotated their own token may have
@@ -157,6 +182,7 @@ extension Tool {
                 return fail("\(error); the new secret is lost, so rotate the token", code: error.exitCode)
             }
         }
+        if parsed[AccessDeclaration.from] != nil { reply.token = nil }
         if reply.token != nil { console.makeOutputPrivate() }
         console.print(
             isJSON ? ToolJSON.text(of: reply) : Tool.sanitized(reply.token ?? "\(reply.id)  revision \(reply.revision)")
@@ -178,9 +204,18 @@ extension Tool {
         let rows = list.tokens.map { token -> [String] in
             let rate = token.requestsPerSecond.map { "\($0)/s" } ?? "-"
             let expiry = Tool.expiry(token.expiresInMilliseconds)
-            return [token.id, token.roles.joined(separator: ","), expiry, rate, token.certificate ?? "-"]
+            let times = [token.usedAgoMilliseconds, token.refusedAgoMilliseconds].map {
+                $0.map { Tool.span($0) + " ago" } ?? "-"
+            }
+            let previous = token.previousExpiresInMilliseconds.map {
+                "ends \(Tool.expiry($0))"
+                    + (token.previousUsers.map { ", yet to follow: " + $0.joined(separator: ",") } ?? "")
+            }
+            return [token.id, token.roles.joined(separator: ","), expiry, rate, token.certificate ?? "-"] + times + [
+                previous ?? "-"
+            ]
         }
-        return show(list, ["ID", "ROLES", "EXPIRES", "RATE", "CERTIFICATE"], rows)
+        return show(list, ["ID", "ROLES", "EXPIRES", "RATE", "CERTIFICATE", "USED", "REFUSED", "OLD SECRET"], rows)
     }
 
     private func showIdentity() async throws(ConcordError) -> ExitCode {
@@ -196,11 +231,12 @@ extension Tool {
         return show(caller, ["KIND", "ID", "ROLES", "EXPIRES", "RIGHTS"], [row])
     }
 
-    private static func expiry(_ milliseconds: UInt64?) -> String {
-        guard let milliseconds else { return "never" }
+    private static func expiry(_ milliseconds: UInt64?) -> String { milliseconds.map { "in " + span($0) } ?? "never" }
+
+    private static func span(_ milliseconds: UInt64) -> String {
         let units: [(name: String, size: UInt64)] = [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000)]
         let unit = units.first { milliseconds >= 2 * $0.size } ?? ("s", 1000)
-        return "in \(milliseconds / unit.size)\(unit.name)"
+        return "\(milliseconds / unit.size)\(unit.name)"
     }
 
     // MARK: Roles

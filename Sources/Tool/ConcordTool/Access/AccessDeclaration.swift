@@ -27,6 +27,8 @@ enum AccessDeclaration {
     static let trustEarlier = Switch(
         "trust-earlier", help: "Also accept certificates from before a token for their name ended.")
     static let overlap = Flag("overlap", duration, default: "24h", help: "How long the old secret remains valid.")
+    static let from = OptionalFlag(
+        "from", .path(), help: "Take the secret from this token file instead of making one, as after a restore.")
     static let out = OptionalFlag(
         "out", short: "o", .path(), help: "Write the token to this file, readable only by you, instead of printing it.")
     static let rights = OptionalFlag(
@@ -49,7 +51,7 @@ enum AccessDeclaration {
         return (try? document.right()) == nil ? nil : document
     }
 
-    private static let duration = ValueParser<String>(
+    static let duration = ValueParser<String>(
         placeholder: "DURATION", expectation: "a whole number and a unit (ms, s, m, h or d), such as 90d"
     ) { text in
         if text.hasSuffix("d"), let days = UInt32(text.dropLast()) { return "\(UInt64(days) * 24)h" }
@@ -67,7 +69,7 @@ enum AccessDeclaration {
                 examples: [.init("token init --socket /var/lib/concord/admin.sock -o admin.token", "Require tokens")]),
             CommandDeclaration(
                 "create", summary: "Creates a token.", arguments: [id],
-                flags: [roles, ttl, rate, certificate, trustEarlier, out],
+                flags: [roles, ttl, rate, certificate, trustEarlier, from, out],
                 examples: [.init("token create billing --role app --ttl 90d", "Print a token for 90 days")]),
             CommandDeclaration(
                 "update", summary: "Changes a token's roles, expiry or rate.", arguments: [id],
@@ -75,7 +77,8 @@ enum AccessDeclaration {
                 examples: [.init("token update billing --ttl 90d", "Extend a token")]),
             CommandDeclaration(
                 "rotate", summary: "Gives a token a new secret. Its roles, expiry and leases remain.", arguments: [id],
-                flags: [overlap, out], examples: [.init("token rotate billing -o billing.token", "Replace the file")]),
+                flags: [overlap, from, out],
+                examples: [.init("token rotate billing -o billing.token", "Replace the file")]),
             CommandDeclaration(
                 "revoke", summary: "Revokes a token.", arguments: [id],
                 examples: [.init("token revoke billing", "Refuse this token from now on")]),

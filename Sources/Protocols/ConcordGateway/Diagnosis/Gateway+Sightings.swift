@@ -1,0 +1,68 @@
+import ConcordModel
+import ConcordReplica
+import ConcordState
+
+/// What this member has seen and has yet to tell the cluster. It looks at a connection's token when that or the tokens
+/// change, and once in a round, so a request costs nothing.
+struct PendingSightings {
+    struct Shower: Hashable {
+        let token: [UInt8]
+        let principal: Principal
+        let address: String
+    }
+
+    var round: UInt32 = 0
+    var hasSentBackup = false
+    /// The latest of each, with its place in the order in which they came.
+    var seen: [Shower: (standing: TokenSighting.Standing, at: UInt64, number: Int)] = [:]
+    var count = 0
+}
+
+extension Gateway {
+    /// - Parameter token: the one that the principal has proved.
+    func sight(_ principal: Principal, proving token: AccessToken?, on channel: Channel) {
+        guard token != nil || principal.kind == .token, !channel.origin.isAdmin else { return }
+        let isOld = principal.kind == .token && token?.proof != .digest(Array(principal.digest))
+        let shower = PendingSightings.Shower(
+            token: token?.id ?? Array(principal.name), principal: principal, address: channel.origin.address ?? "")
+        // Made-up secrets cannot take the room of those that work.
+        let room = token == nil ? DiagnosisLimits.pendingSightingsMax / 2 : DiagnosisLimits.pendingSightingsMax
+        guard sightings.seen.count < room || sightings.seen[shower] != nil else { return }
+        sightings.count += 1
+        sightings.seen[shower] = (
+            token == nil ? .refused : isOld ? .old : .current, member.access.clock, sightings.count
+        )
+    }
+
+    /// A front end calls this when it stops sending a backup.
+    /// - Parameter abortReason: `nil` if it has sent all of it.
+    package func endBackup(bytes: UInt64, begunAt: UInt64, abortReason: String?) {
+        if abortReason == nil { sightings.hasSentBackup = true }
+        notices.append(.backupEnded(bytes: bytes, milliseconds: now - begunAt, abortReason: abortReason))
+    }
+
+    /// Begins the next round, and logs what the state does not know yet. What is lost on the way is seen again.
+    func logSightings(to state: StateMachine) {
+        guard member.isReady else { return }
+        let pending = exchange(&sightings, with: PendingSightings(round: sightings.round &+ 1))
+        guard state.featureLevel >= SightingLimits.featureLevel else { return }
+        var (known, news) = ([[UInt8]: TokenUsers](), [SightingOperation.Shown]())
+        for (shower, seen) in pending.seen.sorted(by: { $0.value.number < $1.value.number })
+        where news.count < SightingLimits.perCommandMax {
+            let id = shower.token
+            guard state.access.token(named: id) != nil || state.sightings.knows(id),
+                // This member may have been behind when it first saw a new secret.
+                seen.standing != .refused || member.access.token(of: shower.principal) == nil
+            else { continue }
+            let sighting = TokenSighting(
+                from: Array(shower.address.utf8), digest: shower.principal.digest, seen.standing, at: seen.at)
+            if known[id, default: state.sightings.users(of: id)].add(sighting) { news.append(.init(id, sighting)) }
+        }
+        guard !news.isEmpty || pending.hasSentBackup else { return }
+        requests.append(
+            ReplicaRequest(
+                id: tickets.issue(to: nil, cost: nil).id, timeoutMilliseconds: DiagnosisLimits.sightingMilliseconds,
+                body: .write(.sighting(.ofMember(news, hasSentBackup: pending.hasSentBackup)), .none), principal: .local
+            ))
+    }
+}

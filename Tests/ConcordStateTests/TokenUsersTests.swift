@@ -1,0 +1,102 @@
+import ConcordModel
+import Testing
+
+/// A fleet shows one token to a cluster, every five seconds.
+@Suite struct TokenUsersTests {
+    private struct Fleet {
+        var users = TokenUsers()
+        var token = AccessToken(id: [0x61], proof: .digest(Fleet.digest(1)))
+        var secrets: [UInt8]
+        var clock: UInt64 = 1
+        /// The rounds that would have caused a write.
+        var writesCount = 0
+
+        static func digest(_ secret: UInt8) -> [UInt8] { [UInt8](repeating: secret, count: AccessLimits.digestBytes) }
+
+        init(of count: Int) { secrets = [UInt8](repeating: 1, count: count) }
+
+        var behind: [Int] { numbers(users.behind(token, clock: clock)) }
+        var lockedOut: [Int] { numbers(users.lockedOut(clock: clock)) }
+
+        private func numbers(_ seen: [TokenSighting]) -> [Int] {
+            seen.compactMap { Int(String(decoding: $0.address, as: UTF8.self)) }.sorted()
+        }
+
+        mutating func rotate(to secret: UInt8, overlap: UInt64) {
+            if case .digest(let previous) = token.proof { token.previousDigest = previous }
+            token.proof = .digest(Fleet.digest(secret))
+            token.previousExpiresAt = clock + overlap
+        }
+
+        @discardableResult mutating func show(_ secret: UInt8, from machine: Int, ago: UInt64 = 0) -> Bool {
+            let digest = Fleet.digest(secret)
+            let isOld = digest == token.previousDigest && clock < token.previousExpiresAt ?? 0
+            let standing: TokenSighting.Standing = token.proof == .digest(digest) ? .current : isOld ? .old : .refused
+            return users.add(TokenSighting(from: Array("\(machine)".utf8), digest: digest, standing, at: clock - ago))
+        }
+
+        mutating func run(seconds: Int) {
+            for _ in 0..<seconds / 5 {
+                clock += 5000
+                let changes = secrets.enumerated().map { show($1, from: $0) }
+                if changes.contains(true) { writesCount += 1 }
+            }
+        }
+    }
+
+    @Test(arguments: [1, 16, 17, 60]) func `a steady fleet of any size causes a write in ten minutes`(_ count: Int) {
+        var fleet = Fleet(of: count)
+        fleet.run(seconds: 3600)
+        #expect(fleet.writesCount == 6)
+    }
+
+    @Test(arguments: [1, 16, 17, 60]) func `those who have yet to follow are named, until the last has`(_ count: Int) {
+        var fleet = Fleet(of: count)
+        fleet.run(seconds: 60)
+        fleet.rotate(to: 2, overlap: 86_400_000)
+        #expect(fleet.behind.count == min(count, SightingLimits.usersMax))
+        for machine in (0..<count).map({ $0 * 7 % count }) {
+            fleet.secrets[machine] = 2
+            fleet.run(seconds: 10)
+            let truth = fleet.secrets.indices.filter { fleet.secrets[$0] == 1 }
+            #expect(Set(fleet.behind).isSubset(of: truth))
+            #expect(fleet.behind.count == min(truth.count, SightingLimits.usersMax))
+        }
+    }
+
+    @Test func `a late report from another member does not undo a follower`() {
+        var fleet = Fleet(of: 1)
+        fleet.run(seconds: 60)
+        fleet.rotate(to: 2, overlap: 86_400_000)
+        fleet.show(2, from: 0)
+        fleet.show(1, from: 0, ago: 1)
+        #expect(fleet.behind == [])
+    }
+
+    @Test func `of two programs at one address, the one that is behind counts until it follows`() {
+        var fleet = Fleet(of: 1)
+        fleet.rotate(to: 2, overlap: 86_400_000)
+        fleet.secrets = [2]
+        for _ in 0..<200 {
+            fleet.run(seconds: 10)
+            fleet.show(1, from: 0)
+            #expect(fleet.behind == [0])
+        }
+        fleet.run(seconds: 660)
+        #expect(fleet.behind == [])
+    }
+
+    @Test func `a refusal names those who were let in before, and no stranger`() {
+        var fleet = Fleet(of: 2)
+        fleet.run(seconds: 10)
+        for guess in 10..<UInt8(50) { fleet.show(guess, from: Int(guess)) }
+        #expect(fleet.lockedOut == [] && fleet.users.refusedAt == fleet.clock)
+        fleet.rotate(to: 2, overlap: 0)
+        fleet.secrets[0] = 2
+        fleet.run(seconds: 10)
+        #expect(fleet.lockedOut == [1])
+        fleet.secrets[1] = 2
+        fleet.run(seconds: 5)
+        #expect(fleet.lockedOut == [])
+    }
+}

@@ -16,7 +16,7 @@ import Testing
         init(of count: Int) { secrets = [UInt8](repeating: 1, count: count) }
 
         var behind: [Int] { numbers(users.behind(token, clock: clock)) }
-        var lockedOut: [Int] { numbers(users.lockedOut(clock: clock)) }
+        var lockedOut: [Int] { numbers(users.lockedOut(of: token, clock: clock)) }
 
         private func numbers(_ seen: [TokenSighting]) -> [Int] {
             seen.compactMap { Int(String(decoding: $0.address, as: UTF8.self)) }.sorted()
@@ -95,8 +95,10 @@ import Testing
         fleet.secrets[0] = 2
         fleet.run(seconds: 10)
         #expect(fleet.lockedOut == [1])
+        var restored = fleet
+        restored.rotate(to: 1, overlap: 0)
         fleet.secrets[1] = 2
         fleet.run(seconds: 5)
-        #expect(fleet.lockedOut == [])
+        #expect(fleet.lockedOut == [] && restored.lockedOut == [])
     }
 }

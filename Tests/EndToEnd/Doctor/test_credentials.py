@@ -19,11 +19,11 @@ def try_tokens(secure: Cluster) -> None:
     secure.add_token("lookups", "services:read:/")
     check("used_ago_ms" not in listed("lookups"), "a new token has been used")
     concord("tls", "client", "pki", "web", "--days", "3")
-    agent = Process("agent", [
+    Process("agent", [
         PROGRAMS / "concordd", "agent", "--members", urls(secure.members), "--name", "web", "--ttl", "2s", "--tls-ca",
-        "pki/ca.crt", "--tls-cert", "pki/clients/web/client.crt", "--tls-key", "pki/clients/web/client.key", "--token-file",
-        "agent.token", "--anonymous-token-file", "lookups.token", "--listen", f"127.0.0.1:{free_port()}",
-        "--consul-listen", "off", "--dns-listen", "off"])
+        "pki/ca.crt", "--tls-cert", "pki/clients/web/client.crt", "--tls-key", "pki/clients/web/client.key",
+        "--token-file", "agent.token", "--anonymous-token-file", "lookups.token", "--listen",
+        f"127.0.0.1:{free_port()}", "--consul-listen", "off", "--dns-listen", "off"])
     with curing(secure.findings, "agent_certificate_expires", "agent on web expires in 2 days"):
         concord("tls", "client", "pki", "web")
 
@@ -46,7 +46,6 @@ def try_tokens(secure: Cluster) -> None:
         secure.finds("token_refused", "lookups has expired or been revoked")
         secure.type("token", "create", "lookups", "--role", "lookups", "--from", "lookups.token")
     secure.is_well()
-    agent.stop()
 
 
 def try_backups(secure: Cluster) -> None:

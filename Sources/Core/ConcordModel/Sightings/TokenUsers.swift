@@ -119,9 +119,15 @@ package struct TokenUsers: Equatable, Sendable {
         return sightings.filter { $0.mark == previous && $0.standing != .refused && !hasFollowed($0, clock: clock) }
     }
 
-    package func lockedOut(clock: UInt64) -> [TokenSighting] {
-        sightings.filter {
-            $0.standing == .refused && clock.reduced(by: $0.at) < SightingLimits.refusalMilliseconds
+    /// Those who have been refused lately, and would be again.
+    package func lockedOut(of token: AccessToken?, clock: UInt64) -> [TokenSighting] {
+        var present: UInt32?
+        if case .digest(let digest)? = token?.proof, clock < token?.refusedAt ?? .max {
+            present = TokenSighting.mark(of: digest)
+        }
+        return sightings.filter {
+            $0.standing == .refused && $0.mark != present
+                && clock.reduced(by: $0.at) < SightingLimits.refusalMilliseconds
                 && !hasFollowed($0, clock: clock)
         }
     }

@@ -23,7 +23,8 @@ extension Diagnosis {
                     "The old secret of \(title) ends in \(Diagnosis.span(end - clock)), and still comes from \(list(behind)).",
                     advice: "Give those programs the new secret before the old one ends.")
             }
-            guard case let refused = users.lockedOut(clock: clock), !refused.isEmpty, refusedCount < countMax else {
+            guard case let refused = users.lockedOut(of: token, clock: clock), !refused.isEmpty, refusedCount < countMax
+            else {
                 continue
             }
             refusedCount += 1

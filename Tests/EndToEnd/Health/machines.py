@@ -65,8 +65,10 @@ class Machine:
     process: Process
     programs = PROGRAMS
 
-    def __init__(self, name: str, number: int, members: Sequence[Member], *flags: str) -> None:
-        self.name, (self.host, inside) = name, add_host(name, number)
+    def __init__(self, name: str, place: int | Member, members: Sequence[Member], *flags: str) -> None:
+        """The place is the number of a new host, or the member whose host it shares."""
+        self.name = name
+        self.host, inside = add_host(name, place) if isinstance(place, int) else (place.host, place.wrapper)
         self.reboot()
         script = f'hostname {name}; mount --bind {name}.boot /proc/sys/kernel/random/boot_id; exec "$@"'
         self.wrapper = [*inside, "unshare", "--uts", "sh", "-c", script, "-"]

@@ -23,15 +23,31 @@ def without_members(machines: Sequence[Machine], members: Sequence[Member]) -> I
     change("del")
 
 
-def main() -> None:
+def serving(machine: Machine) -> Machine:
+    machine.start().serve(8000, "0.0.0.0")
+    body = {"lease": "none", "address": machine.host, "port": 8000, "remove_after": "2s",
+            "checks": [{"name": "up", "tcp": "127.0.0.1:8000", "interval": "1s"}]}
+    equal(machine.ask("PUT", f"{NATIVE}/v1/services/web/{machine.name}", body).status, 201, "a registration")
+    return machine
+
+
+def beside_member() -> None:
+    """It is on the members' side of any cut, so it sees no more than they do."""
     members = secure_cluster()
     web = Service(members[0])
-    machines = [Machine(f"m{number}", 10 + number, members).start() for number in range(3)]
-    for machine in machines:
-        machine.serve(8000, "0.0.0.0")
-        body = {"lease": "none", "address": machine.host, "port": 8000, "remove_after": "2s",
-                "checks": [{"name": "up", "tcp": "127.0.0.1:8000", "interval": "1s"}]}
-        equal(machine.ask("PUT", f"{NATIVE}/v1/services/web/{machine.name}", body).status, 201, "a registration")
+    serving(Machine("m0", members[0], members))
+    others = [serving(Machine(f"m{number}", 10 + number, members)) for number in (1, 2)]
+    becomes(web.listed, ["m0", "m1", "m2"], "the list")
+    time.sleep(ACQUAINTANCE_SECONDS)
+    with cut_off(others):
+        stays(web.listed, ["m0", "m1", "m2"], "the list that only an agent beside a member could shorten", 30)
+        check(web.instances()["m1"].get("panic"), "the machines have not fallen silent")
+
+
+def apart() -> None:
+    members = secure_cluster()
+    web = Service(members[0])
+    machines = [serving(Machine(f"m{number}", 10 + number, members)) for number in range(3)]
     becomes(web.listed, ["m0", "m1", "m2"], "the list")
     time.sleep(ACQUAINTANCE_SECONDS)
 
@@ -46,3 +62,6 @@ def main() -> None:
         stays(lambda: list(web.statuses()), ["m0", "m1", "m2"], "the registered instances", 4)
     becomes(web.listed, ["m0", "m1", "m2"], "the list after their return")
     print(f"two of three machines died, and the third had them unlisted after {taken:.0f} s")
+
+
+CASES = [apart, beside_member]

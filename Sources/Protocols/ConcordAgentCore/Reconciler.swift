@@ -52,7 +52,9 @@ struct Reconciler {
     /// Those that met a limit, which wait for the next refresh so that they hold nothing back.
     private var postponed: [RegistrationSubject] = []
 
-    var nextDeadline: UInt64 { pending != nil ? .max : max(retryAt, min(refreshAt, files.nextDeadline)) }
+    var nextDeadline: UInt64 {
+        pending != nil ? .max : max(retryAt, min(refreshAt, files.nextDeadline, reported.owed.map(\.at).min() ?? .max))
+    }
 
     mutating func adopt(_ saved: [SavedFile]) {
         files.adopt(saved)
@@ -161,7 +163,7 @@ struct Reconciler {
             let request = MemberRequest(method: .delete, target: key.path + "?lease=none".utf8)
             return (.deregister(key), forFile(request, token: token))
         }
-        let unchecked = checks.unchecked
+        let unchecked = Set(reported.owed.map(\.instance)).union(checks.unchecked)
         let checked = view.instances.filter { $0.isSilent && !unchecked.contains($0.key) && files.allows($0) }
         guard !checked.isEmpty else { return describe(attachment, desk) }
         return report([], checked: checked.prefix(MachineLimits.reportsMax).map(\.key), attachment, desk)
@@ -236,6 +238,7 @@ struct Reconciler {
             }
             isStale = true
             files.deregistered(key)
+        case .passOn where response.status == 429: reported.postpone(until: desk.now + AgentLimits.retryMilliseconds)
         case .passOn:
             if response.isTransient { return fail(purpose, response.complaint, &desk) }
             reported.sent(isSettled: true)

@@ -34,6 +34,8 @@ struct ReportedChecks {
         var reason = ""
         /// Whether the members have yet to learn of the status.
         var isOwed = false
+        /// It is not sent before this time, because its token has met a limit.
+        var notBefore: UInt64 = 0
 
         func hasExpired(now: UInt64) -> Bool { now >= confirmedAt + ttlMilliseconds }
     }
@@ -88,9 +90,21 @@ struct ReportedChecks {
         }
     }
 
+    /// The instances of which the members have yet to learn something, and when each report is due.
+    var owed: [(instance: ServiceInstanceKey, at: UInt64)] {
+        checks.compactMap { name, check in check.isOwed ? (name.instance, check.notBefore) : nil }
+    }
+
+    /// Lets other calls go before the report that has just been refused.
+    mutating func postpone(until time: UInt64) {
+        if let sending { checks[sending]?.notBefore = time }
+        sent(isSettled: false)
+    }
+
     /// Returns a request with the token of the check's last report.
     mutating func takeOwed(now: UInt64) -> (request: MemberRequest, isAnonymous: Bool)? {
-        guard let name = names.first(where: { checks[$0]?.isOwed == true }), let check = checks[name],
+        guard let name = names.first(where: { checks[$0].map { $0.isOwed && $0.notBefore <= now } == true }),
+            let check = checks[name],
             let report = check.report
         else { return nil }
         checks[name]?.isOwed = false

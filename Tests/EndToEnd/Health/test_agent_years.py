@@ -16,6 +16,7 @@ def main() -> None:
     machine = Machine("m0", 10, members, "--ttl", "3s", "--state", "m0.state", "--id", "first").start()
     absence(machine, members[0])
     outage(machine, members[0])
+    limited(machine, members)
     twin(machine, members)
     refused_service(machine, members[0])
     black_hole(members)
@@ -76,6 +77,30 @@ def outage(machine: Machine, member: Member) -> None:
     becomes(Service(member, "sick").statuses, {"sick@m0": "failing"}, "the service that has reported a failure")
     equal(Service(member, "hung").listed(), [], "the service that has let its TTL pass")
     print("an agent times the reported checks in an outage, and passes their results on")
+
+
+def limited(machine: Machine, members: Sequence[Member]) -> None:
+    def hog(member: Member) -> Process:
+        return Process("hog", ["curl", "-so/dev/null", "--cacert", "pki/ca.crt", "--oauth2-bearer", token("slow"),
+                               "--rate", "200/s", f"{member.url}/v1/services/slow?timeout=[1000-99999]ms"])
+
+    first, check_url = members[0], f"{CONSUL}/v1/agent/check/pass/service:slow"
+    first.concord("token", "create", "slow", "--role", "app", "--out", "slow.token")
+    machine.register({"Name": "slow", "Port": 1, "Check": {"TTL": "1h"}})
+    time.sleep(1)
+    equal(machine.ask("PUT", check_url, caller="slow").status, 200, "a report")
+    with cut_off([machine]):
+        equal(machine.ask("PUT", check_url.replace("pass", "fail"), caller="slow").status, 200, "a kept report")
+        first.concord("token", "update", "slow", "--rate", "1")
+        hogs = [hog(member) for member in members]
+        (machine.folder / "late.json").write_text(json.dumps({"service": {"name": "late", "port": 1}}))
+        machine.process.signal(signal.SIGHUP)
+    becomes(Service(first, "late").listed, ["late@m0"], "a file's service beside a report that meets a limit")
+    for process in hogs:
+        process.signal(signal.SIGTERM)
+    becomes(Service(first, "slow").statuses, {"slow@m0": "failing"}, "the kept report after the limit")
+    (machine.folder / "late.json").unlink()
+    print("a kept report whose token is at its limit holds nothing else back")
 
 
 def twin(machine: Machine, members: Sequence[Member]) -> None:

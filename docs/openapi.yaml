@@ -4477,7 +4477,7 @@ components:
         checks:
           type: array
           items: {$ref: "#/components/schemas/Check"}
-          description: While its machine's agent is silent, these include an `unreachable` one named `@machine`.
+          description: While its machine's agent is silent, these include an `unreachable` one named `@machine`. While a check of the whole machine fails, they include a `failing` one named `@node`.
         remove_after: {$ref: "#/components/schemas/Duration"}
         panic: {type: boolean, description: Present if the instance is listed only because its service is in panic.}
         listed: {type: boolean, description: Present with `all`.}

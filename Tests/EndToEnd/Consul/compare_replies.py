@@ -56,7 +56,7 @@ ALLOWED = [
     ("Unknown fields are ignored if they are empty or outside a registration. Consul refuses most of them.", None),
     ("`cached` and `near` are ignored.", None),
     ("`catalog/services` applies its filter, as later releases of Consul do. This one ignores it.", None),
-    ("Filters with `matches` are refused, as are node-wide checks and the other features that are left out.", None),
+    ("Filters with `matches` are refused, as are the other features that are left out.", None),
 ]
 PATTERN = re.compile("|".join(f"(?:{pattern})" for _, pattern in ALLOWED if pattern))
 # Clients look for these in the text of an error. The rest of the text may differ.

@@ -102,7 +102,7 @@ class Dice(random.Random):
     def vary_field(self, owner: dict[str, Any], name: str) -> None:
         if self.chance(0.4):
             owner[self.choice([name.lower(), name.upper()])] = owner.pop(name)
-        # Without one of these, a request could become one that is left out, such as a node-wide check or a new output.
+        # Without one of these, a request could meet a known difference, such as a new output.
         elif self.chance(0.5) and name not in ("ServiceID", "ID", "Key", "Output"):
             owner[name] = None
         else:

@@ -54,12 +54,13 @@ def check_kinds_of_checks(members: Members) -> None:
         ("alias", {"AliasNode": FIRST}), ("UDP", {"UDP": f"{FIRST}:8000"}), ("OSService", {"OSService": "web"}),
         ("TCPUseTLS", {"TCP": f"{FIRST}:8000", "TCPUseTLS": True}),
         ("DisableRedirects", {"HTTP": f"http://{FIRST}:8000/", "DisableRedirects": True})]
-    rows: list[tuple[str, str, Any]] = [("node", "PUT agent/check/register", {"Name": "disk", "TTL": "1m"})]
+    rows: list[tuple[str, str, Any]] = []
     for pattern, fields in kinds:
         one = {**fields, "Interval": "10s"}
         rows += [(pattern, "PUT agent/service/register", {"Name": "new", "Check": one}),
                  (pattern, "PUT agent/service/register", {"Name": "new", "Checks": [ttl_check(), one]}),
-                 (pattern, "PUT agent/check/register", {"Name": "new", "ServiceID": "web", **one})]
+                 (pattern, "PUT agent/check/register", {"Name": "new", "ServiceID": "web", **one}),
+                 (pattern, "PUT agent/check/register", {"Name": "new", **one})]
     are_refused(members, rows)
 
 
@@ -78,7 +79,6 @@ def check_fields(members: Members) -> None:
         ("Checks", "PUT catalog/register", {**node, "Service": {"Service": "new", "Checks": [ttl_check()]}}),
         ("namespace", register, {"Name": "new", "Namespace": "team"}),
         ("datacenter", "PUT catalog/register", {**node, "Datacenter": "west"}),
-        ("node", "PUT catalog/register", {**node, "Check": {"Name": "disk", "Status": "passing"}}),
         ("check", "PUT session/create", {"Checks": ["serfHealth", "service:web"]}),
         ("check", "PUT session/create", {"NodeChecks": ["disk"]}),
         ("check", "PUT session/create", {"ServiceChecks": [{"ID": "service:web"}]}),

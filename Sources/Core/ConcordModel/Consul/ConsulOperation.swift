@@ -11,6 +11,7 @@ package enum ConsulOperation: Equatable, Sendable {
     case maintain(node: [UInt8], serviceID: [UInt8]?, reason: [UInt8]?)
 
     var featureLevel: UInt16 {
+        if case .register(let registration) = self, registration.isNodeCheck { return NodeChecks.featureLevel }
         if case .register(let registration) = self,
             registration.checks.contains(where: \.isExtended) || registration.fallback?.isExtended == true
         {
@@ -30,7 +31,7 @@ package enum ConsulOperation: Equatable, Sendable {
     var isBulk: Bool {
         switch self {
         case .transaction(let steps): steps.count > 1 || steps.first?.verb == .deleteTree
-        case .register(let registration): registration.nodeDocument != nil
+        case .register(let registration): registration.nodeDocument != nil || registration.isNodeCheck
         case .destroySession, .deregister(_, nil), .maintain(_, nil, _): true
         case .createSession, .deregister, .maintain: false
         }

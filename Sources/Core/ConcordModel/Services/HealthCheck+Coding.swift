@@ -165,6 +165,7 @@ extension InstanceHealth {
         precondition(checks.count <= HealthLimits.checksPerInstanceMax, "too many checks to encode")
         let flags = [
             removeAfterMilliseconds != nil, origin != nil, isGone, source != nil, source == .file, silentSince != nil,
+            isNodeFailing,
         ]
         writer.write(flags.reversed().reduce(UInt8(0)) { $0 << 1 | ($1 ? 1 : 0) })
         if let silentSince { writer.write(silentSince) }
@@ -188,8 +189,9 @@ extension InstanceHealth {
     package init(decoding reader: inout ByteReader) throws(ByteError) {
         self.init()
         let flags = try reader.readUInt8()
-        guard flags < 64, flags & 24 != 16, flags & 40 == 0 || flags & 2 != 0 else { throw .invalid }
+        guard flags < 128, flags & 24 != 16, flags & 104 == 0 || flags & 2 != 0 else { throw .invalid }
         isGone = flags & 4 != 0
+        isNodeFailing = flags & 64 != 0
         if flags & 8 != 0 { source = flags & 16 == 0 ? .request : .file }
         if flags & 32 != 0 { silentSince = try reader.readUInt64() }
         if flags & 1 != 0 { removeAfterMilliseconds = try reader.readUInt64() }

@@ -18,6 +18,8 @@ package struct InstanceHealth: Equatable, Sendable {
     /// When the instance's machine fell silent or left, on the cluster clock. It stays until the machine is back and,
     /// if its agent has an identity, has checked the instance.
     package var silentSince: UInt64?
+    /// Whether a check of the whole node in `origin` fails.
+    package var isNodeFailing = false
 
     package init() {}
 
@@ -27,7 +29,7 @@ package struct InstanceHealth: Equatable, Sendable {
 
     /// The worst status of the checks and the machine; `passing` if there are none.
     package var status: CheckStatus {
-        checks.reduce(silentSince == nil ? .passing : .unreachable) { max($0, $1.status) }
+        checks.reduce(isNodeFailing ? .failing : silentSince == nil ? .passing : .unreachable) { max($0, $1.status) }
     }
 
     /// Whether the machine is silent or a check is `unreachable`, even if another is `failing`.

@@ -144,7 +144,7 @@ extension StateMachine {
                 ?? registration.lease.flatMap { missing(toUse: $0, caller) }
         case .service(.setDraining(let instance, nil, _, _)), .service(.deregister(let instance, nil, _)),
             .service(.report(let instance, _)):
-            missing(Right(.write, service: instance.service), caller)
+            missing(toWrite: instance, caller)
         case .service(.machine(.attach(let machine, _))):
             missing(Right(toRunMachine: machine.name), caller) ?? missing(Right(.leases, .write), caller)
         case .service(.machine(.witness)): missing(Right.toWitness, caller)

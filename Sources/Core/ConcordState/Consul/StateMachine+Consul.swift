@@ -27,6 +27,7 @@ extension StateMachine {
         case .maintain(let node, let serviceID, let reason): try maintain(serviceID, on: node, reason: reason, change)
         }
         if tree.history.next != eventsBefore { revision = Revision(change.revision) }
+        spreadNodeChecks(wallMilliseconds: command.wallMilliseconds)
         let hasFailed = if case .failures = result { true } else { false }
         var outcome = outcome(.consulChanged, number: hasFailed ? 0 : 1)
         if isAnswered { outcome.details = result.map { .consul($0) } }

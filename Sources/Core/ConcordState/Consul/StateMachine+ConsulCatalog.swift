@@ -34,6 +34,7 @@ extension StateMachine {
         guard merged.isWellFormed, registration.instance?.name.isWellFormed ?? true else {
             throw RefusalError(.invalidRequest)
         }
+        try checkNodeCheck(registration, at: key, isNew: old == nil)
         let displaced = try checkMayRegister(at: key, lease: nil)
         try checkLimits(adding: merged.checks, replacing: old?.value.health?.checks ?? [])
 
@@ -47,15 +48,18 @@ extension StateMachine {
                 && stated.initialStatus != check.status
         }
         let silence = silence(ofNode: registration.node) ?? silence(keptBy: old, on: registration.node)
-        var health = health(of: merged, replacing: kept, silentSince: silence, change)
+        let joined = registration.machine.flatMap { self.silence(joinedBy: old, on: $0) }
+        var health = health(of: merged, replacing: kept, silentSince: silence ?? joined, change)
         health.source = old?.value.health?.source
         if let claim = registration.machine, registration.instance != nil || health.source == nil {
             health.source = claim.isFromFile ? .file : .request
         }
         health.origin = old?.value.health?.origin ?? ConsulOrigin(node: registration.node, serviceID: serviceID)
+        if !registration.isNodeCheck { health.set(isNodeFailing: isFailing(node: registration.node), clock: clock) }
         let value = InstanceValue(
             isDraining: old?.value.isDraining ?? (node.maintenance != nil), document: merged.document, health: health)
         guard old?.key != key || old?.value != value else { return }
+        if registration.isNodeCheck { try checkPace(ofInstancesOn: node, change) }
         if changesNode { try checkRoom(for: node, and: Body(key: key.bytes, value: value.bytes), change) }
 
         let moved = registration.checks.compactMap { check in
@@ -99,6 +103,7 @@ extension StateMachine {
 
     private mutating func removeCheck(_ name: [UInt8], of key: Key, _ change: ChangeContext) {
         guard var instance = instance(at: key), var health = instance.value.health else { return }
+        if health.isNodeCheck { return _ = tree.remove(key, change) }
         health.checks.removeAll { $0.definition.name.utf8.elementsEqual(name) }
         health.settle(wasListed: false, clock: clock)
         if health.checks.isEmpty { health.removeAfterMilliseconds = nil }

@@ -117,7 +117,13 @@ extension StateMachine {
     /// Returns the names of the nodes with a check of their own that does not pass, in lower case. One may come twice.
     package func troubledNodes(_ budget: inout StepBudget) throws(StepBudgetExceeded) -> [[UInt8]] {
         try budget.spend(Int(tree.services.catalog.troubledNodes.count) * StateLimits.stepsPerNode)
-        return tree.services.catalog.troubledNodes.all.map { Array($0.key.dropFirst(2)) }
+        var names = tree.services.catalog.troubledNodes.all.map { Array($0.key.dropFirst(2)) }
+        var scan = RangeScan(tree.services.catalog.troubled, startingWith: ServiceIndex.nodeChecksPrefix)
+        while let record = scan.next() {
+            try budget.spend(StateLimits.stepsPerNode + StateLimits.extraStepsPerView)
+            if let name = node(checkedBy: Key(record.target)) { names.append(name.folded) }
+        }
+        return names
     }
 
     /// Visits instances. Each is a copy, so a caller that kept them all would hold the catalog twice.

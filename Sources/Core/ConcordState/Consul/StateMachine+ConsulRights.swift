@@ -42,8 +42,8 @@ extension StateMachine {
     private func missing(
         toChange parts: [ConsulPart], on node: [UInt8], and named: ServiceInstanceKey? = nil, _ caller: Identity
     ) -> Right? {
-        let keys = parts.compactMap { key(ofInstanceWith: $0, on: node) } + (named.map { [$0.key] } ?? [])
-        guard keys.isEmpty else { return keys.lazy.compactMap { missing(Right(.write, node: $0), caller) }.first }
+        let instances = parts.compactMap { consulInstance(with: $0, on: node) } + (named.map { [$0] } ?? [])
+        guard instances.isEmpty else { return instances.lazy.compactMap { missing(toWrite: $0, caller) }.first }
         let mayWrite = caller.hasRight { $0.scope == .services && $0.level != .read }
         return mayWrite ? nil : Right(.services, .write)
     }

@@ -110,6 +110,7 @@ extension ServiceOperation {
         case .registerWithHealth(let instance, let registration):
             visit(.node(instance.key, valueBytes: registration.document.count))
             visit(.lease(registration.lease))
+        case .deregister(let instance, _, _) where instance.isNodeCheck: visit(.health(instance.key))
         case .setDraining(let instance, _, _, _), .deregister(let instance, _, _):
             visit(.node(instance.key, valueBytes: 0))
         case .machine(.report(_, let reports, let checked)):
@@ -170,7 +171,8 @@ extension ConsulOperation {
             if let instance = registration.instance {
                 visit(.node(instance.name.key, valueBytes: instance.document.count))
             }
-            let countMax = registration.nodeDocument == nil ? 1 + registration.checks.count : .max
+            let isNarrow = registration.nodeDocument == nil && !registration.isNodeCheck
+            let countMax = isNarrow ? 1 + registration.checks.count : .max
             visit(.instances(node: registration.node, countMax: countMax))
             if let id = registration.serviceID { visit(.owner(of: .service(id: id), node: registration.node)) }
         case .deregister(let node, nil), .maintain(let node, nil, _): visit(.instances(node: node, countMax: .max))

@@ -81,6 +81,7 @@ extension StateMachine {
             estimate.changes += 1
             addRewriting(of: key, to: &estimate)
             add(.node(key, valueBytes: 0), to: &estimate)
+            addSpreading(of: key, to: &estimate)
         case .wholeLease(let lease):
             if let hidden = tree.services.hiddenLease(lease) { return add(.health(hidden.path), to: &estimate) }
             // Each of them changes the lease's record as well.
@@ -113,7 +114,9 @@ extension StateMachine {
             guard countMax == .max, estimate.left >= 0 else { return }
             for key in tree.services.instances(on: node) { addRewriting(of: key, to: &estimate) }
         case .owner(let part, let node):
-            if let key = tree.services.instance(with: part, on: node) { addRewriting(of: key, to: &estimate) }
+            guard let key = tree.services.instance(with: part, on: node) else { return }
+            addRewriting(of: key, to: &estimate)
+            addSpreading(of: key, to: &estimate)
         case .dueNodes:
             let count = Swift.min(StateLimits.nodesPerExpiryMax, tree.deadlines.records.count)
             estimate.addEvents(Int(count), bytes: Int(count * (tree.bytes / tree.nodes.count)))
@@ -125,6 +128,10 @@ extension StateMachine {
     private func addRewriting(of key: Key, to estimate: inout EntryEstimate) {
         let bytes = tree.nodes.record(key.storage, key.count)?.body.bytes.count ?? 0
         estimate.changes += bytes / StateLimits.rewrittenBytesPerChange
+    }
+
+    private func addSpreading(of key: Key, to estimate: inout EntryEstimate) {
+        if let node = node(checkedBy: key) { add(.instances(node: node, countMax: .max), to: &estimate) }
     }
 
     private func addSilence(of machine: [UInt8], ending lease: LeaseID, to estimate: inout EntryEstimate) {

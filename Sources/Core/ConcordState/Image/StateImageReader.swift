@@ -182,7 +182,8 @@ package struct StateImageReader: Sendable {
             state.featureLevel >= HealthLimits.featureLevel || InstanceSummary(node.body)?.healthRange.isEmpty != false
         else { throw .inconsistent("an instance that needs a higher feature level") }
         if state.featureLevel < HealthLimits.extendedFeatureLevel,
-            InstanceSummary(node.body)?.health(in: node.body)?.checks.contains(where: \.definition.isExtended) == true
+            let health = InstanceSummary(node.body)?.health(in: node.body),
+            health.checks.contains(where: \.definition.isExtended) || health.isNodeCheck || health.isNodeFailing
         {
             throw .inconsistent("a check that needs a higher feature level")
         }

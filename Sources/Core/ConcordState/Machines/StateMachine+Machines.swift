@@ -76,7 +76,11 @@ extension StateMachine {
 
     func listedMachines(_ budget: inout StepBudget) throws(StepBudgetExceeded) -> [ListedMachine] {
         try budget.spendFromTurn(Int(machinesCount) * (StateLimits.stepsPerNode + StateLimits.extraStepsPerView))
-        return machines.map { ListedMachine($0, instancesCount: tree.services.instancesCount(on: $0.machine.name)) }
+        return machines.map { stored in
+            let hiddenCount = tree.services.nodeChecks(on: stored.machine.name).count
+            return ListedMachine(
+                stored, instancesCount: tree.services.instancesCount(on: stored.machine.name) - hiddenCount)
+        }
     }
 
     func view(ofMachine name: [UInt8], _ budget: inout StepBudget) throws(StepBudgetExceeded) -> MachineView? {

@@ -37,7 +37,7 @@ extension StateMachine {
         for key in keys where ports.count < MachineLimits.neighbourPortsMax {
             guard parsedCount < MachineLimits.neighbourInstancesMax else { break }
             guard let body = tree.nodes.record(key.bytes)?.body, let summary = InstanceSummary(body),
-                summary.isListed(inPanic: true)
+                summary.isListed(inPanic: true), !summary.isNodeCheck(in: body)
             else { continue }
             parsedCount += 1
             try budget.spendFromTurn(

@@ -58,6 +58,8 @@ struct ServiceIndex: Sendable {
     /// The leases that began or ended as a side effect since the replica last asked: those of checks, machines and their
     /// sessions.
     var changedLeases: [LeaseID] = []
+    /// The nodes whose own checks the current command has changed, in lower case. It is empty between commands.
+    var recheckedNodes: [[UInt8]] = []
     /// The changes of status that this copy of the state has applied.
     var statusChangesCount: UInt64 = 0
     /// `service_panic_percent` has not changed after this revision.
@@ -67,6 +69,7 @@ struct ServiceIndex: Sendable {
         let before = old.map { count($0, by: -1) } ?? []
         let after = new.map { count($0, by: 1) } ?? []
         changedLeases += before.filter { !after.contains($0) } + after.filter { !before.contains($0) }
+        noteNodeCheck(old, becoming: new)
     }
 
     /// Adds or subtracts a node.
@@ -75,7 +78,9 @@ struct ServiceIndex: Sendable {
     mutating func count(_ body: Body, by step: Int) -> [LeaseID] {
         if body.bytes.prefix(body.keyCount).starts(with: ServiceInstanceKey.root) { nodesCount += step }
         guard let summary = InstanceSummary(body) else { return [] }
-        count(summary, of: Array(body.bytes[summary.service]) + [Key.separator], by: step)
+        if !summary.isNodeCheck(in: body) {
+            count(summary, of: Array(body.bytes[summary.service]) + [Key.separator], by: step)
+        }
         var leases: [LeaseID] = []
         let health = summary.health(in: body)
         if let health, let origin = health.origin {

@@ -25,7 +25,7 @@ extension StateMachine {
 
     func registeredInstance(_ record: NodeRecord) -> RegisteredInstance? {
         let body = record.body
-        guard let summary = InstanceSummary(body) else { return nil }
+        guard let summary = InstanceSummary(body), !summary.isNodeCheck(in: body) else { return nil }
         let service = Array(body.bytes[summary.service])
         var view = ServiceInstanceView(
             id: summary.id(in: body), document: Array(body.bytes[summary.document]), isDraining: summary.isDraining,
@@ -221,6 +221,10 @@ extension RetainedEvent {
         if case let isSilent = new.health?.silentSince != nil, isSilent != (old.health?.silentSince != nil) {
             let reason = isSilent ? InstanceHealth.silentReason : "the machine's agent has returned"
             return [.status(check: InstanceHealth.machineCheck, isSilent ? .unreachable : .passing, reason: reason)]
+        }
+        if case let isFailing = new.health?.isNodeFailing == true, isFailing != (old.health?.isNodeFailing == true) {
+            let reason = isFailing ? NodeChecks.failingReason : "no check of the whole machine fails"
+            return [.status(check: NodeChecks.name, isFailing ? .failing : .passing, reason: reason)]
         }
         return zip(earlier, checks).filter { $0.status != $1.status || $0.reason != $1.reason }.map {
             .status(check: $1.definition.name, $1.status, reason: $1.reason)

@@ -15,6 +15,7 @@ extension StateMachine {
     mutating func perform(_ operation: ServiceOperation, of command: Command) throws(RefusalError) -> Outcome {
         let wallMilliseconds = command.wallMilliseconds
         guard operation.instance?.isWellFormed ?? true else { throw RefusalError(.invalidRequest) }
+        defer { spreadNodeChecks(wallMilliseconds: wallMilliseconds) }
         let change = change(.client, wallMilliseconds: wallMilliseconds)
         let done: NodeWriteResult
         switch operation {
@@ -109,6 +110,7 @@ extension StateMachine {
     private mutating func register(
         _ key: Key, _ registration: InstanceRegistration, _ change: ChangeContext
     ) throws(RefusalError) -> NodeWriteResult {
+        if hasNodeChecks, key.bytes.starts(with: ServiceIndex.nodeChecksPrefix) { throw RefusalError(.invalidRequest) }
         let (present, lease) = (instance(at: key), registration.lease)
         let displaced = try checkMayRegister(at: key, lease: lease)
         try checkMayReplace(present, by: registration.machine)
@@ -118,7 +120,9 @@ extension StateMachine {
         var value = InstanceValue(isDraining: isDraining, document: registration.document)
         if lease == nil || !registration.checks.isEmpty {
             try checkLimits(adding: registration.checks, replacing: present?.value.health?.checks ?? [])
-            let silence = registration.machine.flatMap { self.silence(keptBy: present, on: $0.name) }
+            let silence = registration.machine.flatMap {
+                self.silence(keptBy: present, on: $0.name) ?? self.silence(joinedBy: present, on: $0)
+            }
             value.health = health(of: registration, replacing: present, silentSince: silence, change)
             if let claim = registration.machine, let name = ServiceInstanceKey(key) {
                 value.health?.origin = ConsulOrigin(node: claim.name, serviceID: name.service + ":".utf8 + name.id)
@@ -126,6 +130,7 @@ extension StateMachine {
                     value.health?.origin?.maintenance = present?.value.health?.origin?.maintenance
                 }
                 value.health?.source = claim.isFromFile ? .file : .request
+                value.health?.set(isNodeFailing: isFailing(node: claim.name), clock: clock)
             }
             if present?.lease == lease, present?.value == value {
                 if let lease { try tree.leases.checkAlive(lease, change) }
@@ -297,6 +302,7 @@ extension StateMachine {
             let change = change(.leaseExpired, wallMilliseconds: wallMilliseconds)
             setStatus(.failing, reason: HealthCheck.expiredReason, ofCheck: position, of: instance, change)
         }
+        spreadNodeChecks(wallMilliseconds: wallMilliseconds)
     }
 }
 

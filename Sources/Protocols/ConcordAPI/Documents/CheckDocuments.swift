@@ -173,10 +173,18 @@ package struct CheckDocument: Codable, Equatable, Sendable {
 
     /// Stands for the machine of an instance while its agent is silent. `GET /v1/machines` says since when.
     package static var silentMachine: CheckDocument {
-        let definition = CheckDefinition(
-            name: InstanceHealth.machineCheck, source: .reported(ttlMilliseconds: nil), initialStatus: .unreachable)
+        standIn(InstanceHealth.machineCheck, .unreachable, reason: InstanceHealth.silentReason)
+    }
+
+    /// Stands for the failing checks of the instance's node.
+    package static var failingNode: CheckDocument {
+        standIn(NodeChecks.name, .failing, reason: NodeChecks.failingReason)
+    }
+
+    private static func standIn(_ name: String, _ status: CheckStatus, reason: String) -> CheckDocument {
+        let definition = CheckDefinition(name: name, source: .reported(ttlMilliseconds: nil), initialStatus: status)
         var document = CheckDocument(HealthCheck(definition: definition, definedAt: .zero, changedAt: 0))
-        document.reason = InstanceHealth.silentReason
+        document.reason = reason
         return document
     }
 

@@ -50,15 +50,20 @@ extension ConsulCall {
     }
 
     private func registerInCatalog(_ fields: Fields, _ name: [UInt8], keeping address: [UInt8]?) throws(ConsulReply) {
-        let work: @Sendable () throws(ConsulReply) -> ConsulRegistration = { () throws(ConsulReply) in
+        let work: @Sendable () throws(ConsulReply) -> [ConsulRegistration] = { () throws(ConsulReply) in
             try RegistrationReader.catalog(fields, node: name, keeping: address)
         }
-        try compute(isLarge: request.body.count > ConsulCallLimits.inlineBodyBytes, work) { [self] registration in
-            let missing = ConsulReply(
-                500, "failed inserting check: Missing service registration on node \(name.quoted)")
-            unlessForeign(node: registration.node) { [self] in
-                write(.register(registration), notFound: missing, answering: ConsulReply(.bool(true)))
-            }
+        try compute(isLarge: request.body.count > ConsulCallLimits.inlineBodyBytes, work) { [self] registrations in
+            unlessForeign(node: name) { [self] in writeInTurn(registrations[...]) }
+        }
+    }
+
+    private func writeInTurn(_ registrations: ArraySlice<ConsulRegistration>) {
+        guard let first = registrations.first else { return respond(ConsulReply(.bool(true))) }
+        let missing = ConsulReply(
+            500, "failed inserting check: Missing service registration on node \(first.node.quoted)")
+        submit(.write(.consul(.register(first)), .none), notFound: missing) { [self] _ in
+            writeInTurn(registrations.dropFirst())
         }
     }
 

@@ -48,6 +48,9 @@ package struct Catalog {
         if let stored {
             node.adopt(stored, hasAgent: member != nil || machine != nil, isAgentPresent: machine?.isPresent == true)
         }
+        for (health, created, modified) in try state.nodeChecks(on: name, &budget) {
+            node.adopt(checkOf: health, CatalogIndexes(created: created, modified: modified))
+        }
         return node
     }
 

@@ -19,6 +19,9 @@ final class CatalogNode {
     /// `nil` if they follow from the address.
     private var taggedAddresses: TrustedJSON?
     private var indexes = CatalogIndexes()
+    private var registeredChecks: [CatalogCheck] = []
+    /// What they mean for the node's services.
+    private var registeredStatus = CheckStatus.passing
 
     static let agentMeta = TrustedJSON(#"{"consul-network-segment":""}"#)
 
@@ -75,15 +78,24 @@ final class CatalogNode {
         taggedAddresses = nil
     }
 
+    /// Takes over the check of a hidden instance.
+    func adopt(checkOf health: InstanceHealth, _ indexes: CatalogIndexes) {
+        for check in health.checks {
+            registeredChecks.append(CatalogCheck(check, of: [], node: name, indexes))
+            if check.status.isGood || health.failsNode { registeredStatus = max(registeredStatus, check.status) }
+        }
+    }
+
     /// The worst status of its own checks.
     var status: CheckStatus {
-        max(maintenance == nil ? .passing : .failing, hasAgent && isSilent ? .unreachable : .passing)
+        max(maintenance == nil ? registeredStatus : .failing, hasAgent && isSilent ? .unreachable : .passing)
     }
 
     var checks: [CatalogCheck] {
         var checks = maintenance.map { [CatalogCheck(maintenanceOf: nil, reason: $0, node: name, indexes)] } ?? []
         if hasAgent { checks.append(CatalogCheck(serfOf: name, isSilent: isSilent, indexes)) }
-        return checks
+        guard !registeredChecks.isEmpty else { return checks }
+        return (checks + registeredChecks).sorted { $0.id.folded.lexicographicallyPrecedes($1.id.folded) }
     }
 
     func write(into writer: inout ByteWriter) {

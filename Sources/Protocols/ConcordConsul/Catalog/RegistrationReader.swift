@@ -74,9 +74,7 @@ struct RegistrationReader: Sendable {
         var registration = emptyRegistration
         try CheckReader(fields, id: try fields.first("ID") ?? title, title: title).addAgentCheck(
             to: &registration, self)
-        guard let serviceID = try fields.first("ServiceID") else {
-            throw .unsupported("node-wide checks; name a ServiceID")
-        }
+        guard let serviceID = try fields.first("ServiceID") else { return try registration.ofWholeNode() }
         registration.serviceID = try serviceID.asName("ServiceID")
         return registration
     }
@@ -100,8 +98,9 @@ struct RegistrationReader: Sendable {
 
     /// Reads `PUT /v1/catalog/register`.
     /// - Parameter kept: the address of the node, if it exists and is to stay as it is.
+    /// - Returns: one registration for each check of the node, and then one for the rest.
     static func catalog(_ fields: Fields, node: [UInt8], keeping kept: [UInt8]?) throws(ConsulReply)
-        -> ConsulRegistration
+        -> [ConsulRegistration]
     {
         try fields.refuseOtherScopes()
         var registration = ConsulRegistration(node: try node.asName("Node"))
@@ -120,6 +119,8 @@ struct RegistrationReader: Sendable {
             ]
             registration.nodeDocument = try document.stored(as: "the node")
         }
+        let ofNode = registration
+        var nodeChecks: [ConsulRegistration] = []
         if !fields["Service"].isNull {
             let service = try ServiceReader(Fields(fields["Service"], named: "Service"), nameMember: "Service")
             guard !service.name.isEmpty else { throw ConsulReply(500, "Must provide service name") }
@@ -133,21 +134,51 @@ struct RegistrationReader: Sendable {
             guard (try check.first("Node") ?? node).folded == node.folded else {
                 throw ConsulReply(500, "a check's Node does not match the registration's")
             }
+            let reader = try CheckReader(check, id: id, title: try check.bytes("Name"))
             guard let serviceID = try check.first("ServiceID") else {
-                throw .unsupported("node-wide checks; name a ServiceID")
+                guard nodeChecks.count < NodeChecks.countMax else {
+                    throw ConsulReply(400, "a node may have \(NodeChecks.countMax) checks of its own")
+                }
+                var single = ofNode
+                try reader.addStatedCheck(to: &single)
+                nodeChecks.append(try single.ofWholeNode())
+                continue
             }
             guard serviceID == registration.serviceID ?? serviceID else {
                 throw .unsupported("checks of several services in one registration")
             }
             registration.serviceID = try serviceID.asName("ServiceID")
-            try CheckReader(check, id: id, title: try check.bytes("Name")).addStatedCheck(to: &registration)
+            try reader.addStatedCheck(to: &registration)
         }
-        return registration
+        return nodeChecks + [registration]
     }
 
     /// Returns why a target must not be probed, if it must not.
     func refusal(ofHost host: String, port: UInt16) -> String? {
         allowList.isEmpty ? "concordd was started without --probe-allow" : allowList.refusal(ofHost: host, port: port)
+    }
+}
+
+extension ConsulRegistration {
+    /// Gives the only check of the registration to the node. As in Consul, it removes no service.
+    fileprivate func ofWholeNode() throws(ConsulReply) -> ConsulRegistration {
+        let name = Array(checks[0].name.utf8)
+        let key = ServiceInstanceKey(nodeCheck: name, on: node)
+        guard key.id.count <= NodePath.nameBytesMax else {
+            throw ConsulReply(400, "a check's ID with its node may have \(NodePath.nameBytesMax) bytes at most")
+        }
+        var registration = self
+        registration.serviceID = [NodeChecks.idMark] + name
+        registration.instance = .init(key, document: [])
+        registration.removeAfterMilliseconds = nil
+        return registration
+    }
+}
+
+extension ServiceInstanceKey {
+    /// The hidden instance of a node's check. Its id differs from that of a service with the check's name.
+    package init(nodeCheck name: [UInt8], on node: [UInt8]) {
+        self.init(service: NodeChecks.service, id: ([UInt8(ascii: "@")] + name).asInstanceID(on: node))
     }
 }
 
@@ -214,6 +245,7 @@ private struct ServiceReader {
         let key = ServiceInstanceKey(
             service: try name.asName("the service's name").escaping("/"),
             id: try id.asName("ID").asInstanceID(on: registration.node))
+        guard !key.isNodeCheck else { throw ConsulReply(400, "the name \(NodeChecks.name) is reserved") }
         guard max(key.service.count, key.id.count) <= NodePath.nameBytesMax else {
             throw ConsulReply(
                 400, "a service's name, and its ID with its node, may have \(NodePath.nameBytesMax) bytes at most")

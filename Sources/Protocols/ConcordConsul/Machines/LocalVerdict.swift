@@ -18,7 +18,10 @@ package struct LocalVerdict: Sendable {
             return path.starts(with: prefix) ? Array(path.dropFirst(prefix.count)) : nil
         }
         let (name, id, node) = (subject("name")?.escaping("/"), subject("id"), machine.claim.name)
-        let asked = statuses.filter { key, _ in key.service == name || id.map { key.has(id: $0, on: node) } == true }
+        guard name != nil || id != nil else { return nil }
+        let asked = statuses.filter { key, _ in
+            key.isNodeCheck || key.service == name || id.map { key.has(id: $0, on: node) } == true
+        }
         guard let worst = asked.values.max() else { return nil }
         self.worst = worst
         self.statuses = asked
@@ -40,7 +43,9 @@ package struct LocalVerdict: Sendable {
 
     private func corrected(_ service: GoJSON) -> GoJSON {
         let id = service["Service"]["ID"].string ?? []
-        guard let status = statuses.first(where: { $0.key.has(id: id, on: node) })?.value else { return service }
+        guard let status = statuses.filter({ $0.key.isNodeCheck || $0.key.has(id: id, on: node) }).values.max() else {
+            return service
+        }
         return .object(service.members.map { ($0, $0 == "AggregatedStatus" ? GoJSON(status.consulName) : $1) })
     }
 }

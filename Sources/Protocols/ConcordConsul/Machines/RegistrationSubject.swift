@@ -39,22 +39,30 @@ package struct RegistrationSubject: Equatable, Sendable {
             let serviceID = registration.serviceID
         else { return nil }
         service = registration.instance?.name.service
-        id = serviceID.asInstanceID(on: registration.node)
+        id = registration.instance?.name.id ?? serviceID.asInstanceID(on: registration.node)
         check = isCheck ? registration.checks.first?.name : nil
         mayLapse = registration.removeAfterMilliseconds != nil
     }
 }
 
 extension RegistrationSubject {
-    /// The instance that a request to an agent removes.
+    /// The instance that a request to an agent removes. A check is one if it belongs to the node.
     package init?(removedAt path: ArraySlice<UInt8>, isConsul: Bool, on machine: MachineHeader) {
         guard isConsul else {
             self.init(path: path, body: [], isConsul: false, on: machine)
             return
         }
-        let prefix = "/v1/agent/service/deregister/".utf8
-        guard path.starts(with: prefix), let target = try? ConsulTarget(path: path, query: []) else { return nil }
-        self.init(id: Array(target.path.dropFirst(prefix.count)).asInstanceID(on: machine.claim.name))
+        func named(after prefix: String) -> [UInt8]? {
+            guard path.starts(with: prefix.utf8) else { return nil }
+            return (try? ConsulTarget(path: path, query: [])).map { Array($0.path.dropFirst(prefix.utf8.count)) }
+        }
+        if let check = named(after: "/v1/agent/check/deregister/") {
+            self.init(id: ServiceInstanceKey(nodeCheck: CheckReader.name(of: check), on: machine.claim.name).id)
+        } else if let service = named(after: "/v1/agent/service/deregister/") {
+            self.init(id: service.asInstanceID(on: machine.claim.name))
+        } else {
+            return nil
+        }
     }
 
     package func names(_ key: ServiceInstanceKey) -> Bool { id == key.id && service ?? key.service == key.service }

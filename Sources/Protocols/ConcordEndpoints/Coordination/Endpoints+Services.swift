@@ -10,6 +10,7 @@ import ConcordText
 extension Endpoints {
     func register(_ request: HTTPRequest, _ parameters: QueryParameters) throws(Problem) -> EndpointDecision {
         let instance = try instance(of: request)
+        guard !instance.isNodeCheck else { throw Problem(.invalidRequest, "the name \(NodeChecks.name) is reserved") }
         try EndpointLimits.check(documentOf: request, bytesMax: EndpointLimits.registrationBytesMax)
         let document = try JSONDocument.decodeRequest(RegistrationRequest.self, from: request.body)
         guard AddressLiteral.isHost([UInt8](document.address.utf8)[...]) else {

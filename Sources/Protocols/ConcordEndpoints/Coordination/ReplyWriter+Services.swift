@@ -100,10 +100,12 @@ extension InstanceHealth {
         if source != nil, let machine = origin?.node {
             writer.writeMember(",\"machine\":", String(decoding: machine, as: UTF8.self))
         }
-        guard !checks.isEmpty || silentSince != nil else { return }
+        var documents = checks.map(CheckDocument.init)
+        if silentSince != nil { documents.append(.silentMachine) }
+        if isNodeFailing { documents.append(.failingNode) }
+        guard !documents.isEmpty else { return }
         writer.writeMember(",\"status\":", status.name)
         writer.writeRaw(",\"checks\":[")
-        let documents = checks.map(CheckDocument.init) + (silentSince == nil ? [] : [.silentMachine])
         for (position, document) in documents.enumerated() {
             writer.writeMember(position == 0 ? "{\"name\":" : ",{\"name\":", document.name)
             writer.writeMember(",\"kind\":", document.kind)

@@ -43,7 +43,7 @@ extension ConsulScenario {
         500|other checks|PUT session/create|{"ServiceChecks":[{"ID":"c1"}]}
         400|Missing service name|PUT agent/service/register|null
         400|Missing check name|PUT agent/check/register|{"TTL":"1h"}
-        400|node-wide|PUT agent/check/register|{"Name":"c","TTL":"1h"}
+        400|reserved|PUT agent/service/register|{"Name":"@node"}
         400|control characters|PUT agent/check/register|{"Name":"c","TTL":"1h","ServiceID":"\n"}
         400|control characters|PUT agent/service/deregister/%FF,PUT agent/service/maintenance/%FF?enable=1
         400|control characters|PUT catalog/deregister,PUT catalog/register|{"Node":"\u007f","Address":"h"}
@@ -115,7 +115,6 @@ extension ConsulScenario {
         500|Must provide service name|"Service":{}
         500|Must provide check ID|"Check":{}
         500|does not match|"Check":{"Name":"c","Node":"other"}
-        400|node-wide|"Check":{"Name":"c"}
         400|several services|"Checks":[{"Name":"c","ServiceID":"a"},{"Name":"d","ServiceID":"b"}]
         """#)
 

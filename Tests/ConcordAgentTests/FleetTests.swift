@@ -11,6 +11,11 @@ import Testing
         #expect(MachineLife.run(seed: 1, only: [.badStart, .absence, .restore]) == nil)
     }
 
+    /// Seed 17 restores an instance while the machine's check waits for its result, and seed 42 removes such a check.
+    @Test(arguments: [17, 42] as [UInt64]) func `instances follow the checks of their machine`(seed: UInt64) {
+        #expect(MachineLife.run(seed: seed) == nil)
+    }
+
     @Test func `a seed runs the same way twice`() {
         let results = (0..<2).map { _ in Fleet.run(seed: 2, only: [.replacement]) }
         #expect(results[0] == results[1] && results[0].revision > 0)

@@ -11,7 +11,9 @@ private struct Folder {
     var view = MachineView(cluster: 0, secret: 0, lease: nil)
     var complaints: [FiledServices.Complaint] = []
 
-    init(_ files: [String: String], after earlier: Folder? = nil) {
+    /// - Parameter copies: whether the cluster is at level 6, where a machine has no checks of its own.
+    init(_ files: [String: String], after earlier: Folder? = nil, copies: Bool = false) {
+        if !copies { view.fleet = MachineView.Fleet(condition: [], machinesCount: 1, isInDoubt: false) }
         view.address = "10.0.0.1"
         view.instances = (earlier?.filed.services ?? []).map { service in
             let checks = service.checks.map { CheckDefinition(name: $0, source: .reported(ttlMilliseconds: nil)) }
@@ -28,7 +30,9 @@ private struct Folder {
     var bodies: [String] { filed.services.map { String(decoding: $0.body, as: UTF8.self) } }
     var checks: [[String]] { filed.services.map(\.checks) }
     /// The checks that fail because nobody runs them.
-    var missing: [String] { filed.commands.values.joined().filter(\.arguments.isEmpty).map(\.check).sorted() }
+    var missing: [String] {
+        filed.commands.values.joined().filter { $0.arguments.isEmpty && !$0.isLeaving }.map(\.check).sorted()
+    }
 }
 
 @Suite struct ServiceFileTests {
@@ -101,13 +105,13 @@ private struct Folder {
 
     @Test(arguments: [
         ("{\n\"service\": {\n\"name\": web}}", 3, "expected"), ("{\n\n\"servise\": {}}", 3, "no service"),
-        ("\nwatches = []", 2, "consul watch"),
+        ("\ncheck { id = \"a\", docker_container_id = \"b\", interval = \"1s\" }", 2, "needs Args"),
         ("{\"services\": [\n{\"name\": \"a\"},\n{\"port\": 1}]}", 3, "Missing service name"),
         ("{\"service\": \"a\",\n\"port\": 1\n\"tags\": []}", 3, "expected"),
         ("{\"service\": {\"name\": \"a\",\n\"chek\": {}}}", 2, "chek"),
         ("{\"service\": {\"name\": \"a\", \"check\": {\n\"tcp\": \"a:1\",\n\"intervall\": \"1s\"}}}", 3, "intervall"),
         ("{\"service\": \"a\",\n\"prot\": 1}", 2, "prot"), ("{}\n{}", 2, "follows"),
-        ("{\n\"check\": {\"name\": \"a\", \"ttl\": \"1s\"}}", 2, "service_id"),
+        ("\ncheck { id = \"a\", alias_service = \"b\", ttl = \"1s\" }", 2, "no TTL"),
         ("# a\rb = c", 1, "expected a value"), ("\n\u{A0}a = 1", 2, "no-break"),
         (" \n", 1, "empty"), ("service {\nname = web\n}", 2, "quotation marks"), ("\nservice {\n", 2, "never closed"),
         ("service {\nname = \"a\n}", 2, "string is never closed"), ("service {\nname: \"a\"}", 2, "after 'name'"),
@@ -131,7 +135,10 @@ private struct Folder {
             let complaints = Folder(["a.hcl": String(repeating: piece, count: count)]).complaints
             #expect(complaints.first?.reason.contains(cause) == true, "\(complaints)")
         }
-        let checks = String(repeating: disk + "\n", count: HealthLimits.checksPerInstanceMax)
+        let many = Folder(["a.hcl": String(repeating: disk + "\n", count: NodeChecks.countMax + 1)])
+        #expect(many.complaints.map(\.line) == [65] && many.checks.prefix(2) == [["disk"], ["disk:1"]])
+        let check = disk.replacing("{", with: #"{ service_id = "web","#)
+        let checks = String(repeating: check + "\n", count: HealthLimits.checksPerInstanceMax)
         var folder = Folder(["a.hcl": web])
         folder.reload(["a.hcl": web, "b.hcl": checks])
         #expect(folder.complaints.first?.reason.contains("8 checks") == true && folder.checks == [["service:web"]])
@@ -177,21 +184,41 @@ private struct Folder {
         #expect(Folder(["a.hcl": #"service { name = "a", weights { warning = 0 } }"#]).complaints == [])
     }
 
-    @Test func `a check in its own file or of the whole machine reaches both forms, and renames no other`() {
+    @Test func `a separate check reaches both forms, and so does a copy, which renames no other`() {
         let separate = """
             check { name = "ready", service_id = "web", ttl = "5s" }
             check { name = "page", service_id = "own", http = "https://a/b?c", header { X = ["y"] }, interval = "1s" }
             """
-        let folder = Folder(["0.hcl": separate, "a.json": own, "b.hcl": web, "c.hcl": disk])
+        let folder = Folder(["0.hcl": separate, "a.json": own, "b.hcl": web, "c.hcl": disk], copies: true)
         #expect(folder.complaints == [])
         #expect(folder.checks == [["service:web", "ready", "node:disk:web"], ["up", "file:page", "node:disk"]])
         #expect(folder.filed.services.map { $0.commands.last?.arguments } == [["df"], ["df"]])
         #expect(folder.bodies.last?.contains(#""https://a:443/b?c","method":"GET","headers":{"X":"y"}"#) == true)
     }
 
+    @Test func `a check of the whole machine comes first, and inherits the status of its copies`() {
+        let files = ["a.json": own, "b.hcl": web, "c.hcl": disk + #" check { name = "backup", ttl = "1h" }"#]
+        let fresh = Folder(files)
+        #expect(fresh.complaints == [] && fresh.checks == [["disk"], ["backup"], ["service:web"], ["up"]])
+        let upgraded = Folder(files, after: Folder(files, copies: true))
+        #expect(upgraded.bodies[0].contains(#""Status":"passing""#) && !fresh.bodies[0].contains("Status"))
+        #expect(upgraded.missing == [])
+    }
+
+    @Test func `a check that was taken out of its file does not fail on its way out`() {
+        let before = Folder(["a.json": own, "c.hcl": disk])
+        #expect(Folder(["a.json": #"{"service": "own", "port": 1}"#], after: before).missing == [])
+    }
+
+    @Test func `a file with watches loads its services, and the watches are named`() {
+        let folder = Folder(["a.hcl": "\(web)\nwatches { type = \"nodes\" }", "b.hcl": "watches = []"])
+        #expect(folder.complaints == [] && folder.checks == [["service:web"]] && folder.filed.isComplete)
+        #expect(folder.filed.omissions.map(\.line) == [2])
+    }
+
     @Test func `a separate check keeps its request and its thresholds in Concord's form`() {
         let check = """
-            check { name = "c", http = "http://me:pw@a/", method = "PUT", body = "x", interval = "1s"
+            check { name = "c", service_id = "own", http = "http://me:pw@a/", method = "PUT", body = "x", interval = "1s"
               failures_before_warning = 1, failures_before_critical = 2 }
             """
         let body = Folder(["a.json": own, "c.hcl": check]).bodies.first ?? ""
@@ -211,20 +238,22 @@ private struct Folder {
         #expect(folder.filed.services.map(\.file) == ["web.json"] && folder.complaints.map(\.file) == ["web.hcl"])
     }
 
-    @Test func `after a restart with a typo, the checks that nobody runs fail until it is mended`() {
+    @Test(arguments: [false, true])
+    func `after a restart with a typo, the checks that nobody runs fail until it is mended`(copies: Bool) {
         let files = ["a.json": own, "b.hcl": web, "c.hcl": disk]
-        let before = Folder(files)
+        let before = Folder(files, copies: copies)
+        let ofDisk = copies ? ["node:disk", "node:disk:web"] : ["disk"]
         let typos = [
-            ("a.json", "{" + own, ["node:disk", "up"]), ("c.hcl", disk + "}", ["node:disk", "node:disk:web"]),
-            ("c.hcl", disk.replacing("check", with: "chek"), ["node:disk", "node:disk:web"]),
-            ("c.hcl", disk.replacing("interval", with: "intervall"), ["node:disk", "node:disk:web"]),
+            ("a.json", "{" + own, copies ? ["node:disk", "up"] : ["up"]), ("c.hcl", disk + "}", ofDisk),
+            ("c.hcl", disk.replacing("check", with: "chek"), ofDisk),
+            ("c.hcl", disk.replacing("interval", with: "intervall"), ofDisk),
         ]
         for (name, text, missing) in typos {
             let bad = files.merging([name: text]) { $1 }
             var running = before
             running.reload(bad)
             #expect(running.bodies == before.bodies && running.missing == [] && running.complaints.count == 1)
-            var restarted = Folder(bad, after: before)
+            var restarted = Folder(bad, after: before, copies: copies)
             #expect(restarted.missing == missing, "\(text)")
             restarted.reload(bad)
             #expect(restarted.missing == missing, "\(text)")

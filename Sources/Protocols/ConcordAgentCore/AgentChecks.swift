@@ -71,7 +71,8 @@ package struct AgentChecks {
                 kept[ProbeID(lastID)] = Check(
                     name: name, definition: definition, work: work, schedule: schedule,
                     status: instance.isSilent ? nil : stated.status,
-                    dueAt: now, isTrial: instance.isSilent)
+                    dueAt: now + (command?.isLeaving == true ? schedule.intervalMilliseconds : 0),
+                    isTrial: instance.isSilent)
             }
         }
         checks = kept

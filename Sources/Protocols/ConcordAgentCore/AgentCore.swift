@@ -37,6 +37,7 @@ package struct AgentCore {
     private var reconciler = Reconciler()
     private var witness = Witness()
     private var trial = LentTokenTrial()
+    private var aliases = AliasChecks()
     private var memory: AgentMemory?
 
     package init(_ settings: Settings, seed: UInt64) {
@@ -89,6 +90,7 @@ package struct AgentCore {
             reconciler.receive(result, of: id, &keeper, &desk)
             witness.receive(result, of: id, &desk)
             trial.receive(result, of: id, &desk)
+            aliases.receive(result, of: id, &reconciler.checks, &desk)
             if desk.effects.members != nil { remember() }
         }
     }
@@ -112,7 +114,10 @@ package struct AgentCore {
             witness.lapse()
         }
         if !keeper.isDeparting {
-            desk.effects.checks += reconciler.checks.takeDue(now: now)
+            for (id, work) in reconciler.checks.takeDue(now: now)
+            where !aliases.start(work, as: id, on: keeper.standing(desk.settings).header, &desk) {
+                desk.effects.checks.append((id, work))
+            }
             deadline = min(deadline, reconciler.checks.nextDeadline)
         }
         desk.effects.nextDeadline = deadline

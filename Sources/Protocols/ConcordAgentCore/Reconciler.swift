@@ -165,7 +165,7 @@ struct Reconciler {
         }
         let unchecked = Set(reported.owed.map(\.instance)).union(checks.unchecked)
         let checked = view.instances.filter { $0.isSilent && !unchecked.contains($0.key) && files.allows($0) }
-        guard !checked.isEmpty else { return describe(attachment, desk) }
+        guard !checked.isEmpty, !unchecked.contains(where: \.isNodeCheck) else { return describe(attachment, desk) }
         return report([], checked: checked.prefix(MachineLimits.reportsMax).map(\.key), attachment, desk)
     }
 

@@ -55,13 +55,16 @@ struct WantedFiles {
     }
 
     mutating func compare(_ view: MachineView, _ desk: inout Desk) {
-        if needsLoad, let saved { load(saved, view, &desk) }
+        if needsLoad || filed.copiesChecks != (view.fleet == nil), let saved { load(saved, view, &desk) }
         let earlier = found
         found = Dictionary(view.instances.map { ($0.key, Set($0.checks.map(\.definition.name))) }) { one, _ in one }
         offerAgain(needing: Set(earlier.flatMap { $1.subtracting(found[$0] ?? []) }))
         for key in wanted where owed[key] == nil {
             if let names = found[key], names.isSuperset(of: checkNames[key] ?? []) {
                 checkNames[key] = checkNames[key] ?? names
+            } else if key.isNodeCheck {
+                // No service may return before it.
+                owed[key] = desk.now
             } else {
                 // The pause keeps two machines whose files have the same id from taking it in turns without end.
                 owed[key] = desk.now + AgentLimits.retryMilliseconds
@@ -72,12 +75,13 @@ struct WantedFiles {
 
     private mutating func load(_ saved: [SavedFile], _ view: MachineView, _ desk: inout Desk) {
         needsLoad = false
-        let found = filed.load(saved, machine: Array(desk.settings.name.utf8), view: view)
+        var found = filed.load(saved, machine: Array(desk.settings.name.utf8), view: view)
+        found += filed.omissions
         complaints = found.map(\.text)
         for complaint in found {
             desk.notify(.fileRefused(file: complaint.file, line: complaint.line, reason: complaint.reason))
         }
-        desk.notify(.filesRead(servicesCount: filed.services.count))
+        desk.notify(.filesRead(servicesCount: filed.servicesCount))
         wanted = Set(filed.services.map(\.key))
         owed = Dictionary(uniqueKeysWithValues: wanted.map { ($0, 0) })
         loaded = (readingsCount, wanted)
@@ -92,7 +96,8 @@ struct WantedFiles {
 
     /// Returns false for an instance from a file that is known to be gone.
     func allows(_ instance: MachineView.Instance) -> Bool {
-        !instance.isFromFile || wanted.contains(instance.key) || !filed.isComplete && !everFiled.contains(instance.key)
+        !instance.isFromFile || wanted.contains(instance.key)
+            || filed.mayLack(instance.key) && !everFiled.contains(instance.key)
     }
 
     // MARK: Registrations
@@ -110,7 +115,8 @@ struct WantedFiles {
         guard let last = accepted[service.key], last.body == service.body || last.readingsCount == readingsCount else {
             return service.body
         }
-        return InitialStatuses.removed(from: service.body, isCheck: false, commands: service.commands.map(\.check))
+        return InitialStatuses.removed(
+            from: service.body, isCheck: service.key.isNodeCheck, commands: service.commands.map(\.check))
     }
 
     mutating func owe(_ key: ServiceInstanceKey, at time: UInt64) { if wanted.contains(key) { owed[key] = time } }

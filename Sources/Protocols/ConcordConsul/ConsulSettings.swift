@@ -56,6 +56,8 @@ enum ConsulCallLimits {
     static let stepsPerMember = 300
     /// The overhead of a key in a reply.
     static let entryBytes = 256
+    /// How often an agent reads what an alias check stands for.
+    static let aliasMilliseconds: UInt64 = 2000
     static let jsonDepthMax = 16
     static let filterDepthMax = 32
     /// Consul has no pages, so a reply is built whole.

@@ -27,6 +27,10 @@ struct FiledCheck: Sendable {
                 check: $0.check, arguments: $0.arguments, schedule: $0.schedule,
                 timeoutMilliseconds: $0.timeoutMilliseconds, warnsWithOne: true)
         }
+        if let alias = read.scripts.first?.alias {
+            program?.alias = alias
+            program?.token = try given.text(of: "token")
+        }
     }
 
     init(separate given: FileValue, on machine: MachineHeader) throws(FileFault) {
@@ -36,10 +40,7 @@ struct FiledCheck: Sendable {
         }
         try self.init(given, defaultID: id, on: machine)
         serviceID = try given.text(of: "serviceid")
-        guard serviceID == nil else { return }
-        // Each service gets a copy, and a report would reach only one.
-        guard definition.ttlMilliseconds == nil else { throw given.fault("a check with a ttl needs a service_id") }
-        value = value.without("deregistercriticalserviceafter")
+        if serviceID == nil { value = value.without("deregistercriticalserviceafter") }
     }
 
     /// Stands for a check that cannot be run, and fails.
@@ -59,6 +60,27 @@ struct FiledCheck: Sendable {
         var command = program
         command?.check = name
         return command
+    }
+
+    /// Whether each service can have a copy of the check. A report would reach only one of them.
+    var isCopyable: Bool { definition.ttlMilliseconds == nil }
+
+    /// The request that registers a check of the whole machine.
+    /// - Parameter status: replaces the initial status of the file.
+    func registration(in file: String, startingAs status: CheckStatus?, on machine: MachineHeader)
+        -> ServiceFile.Service
+    {
+        var body = value.without("name").adding([
+            "ID": FileValue(id), "Name": FileValue((try? value.text(of: "name")) ?? id),
+        ])
+        if let status { body = body.without("status").adding(["Status": FileValue(status.name)]) }
+        var service = ServiceFile.Service(
+            line: line, key: ServiceInstanceKey(nodeCheck: Array(name.utf8), on: machine.claim.name),
+            target: Array("\(MachineHeader.consulPrefix)/v1/agent/check/register".utf8), body: body.json, token: nil,
+            commands: command.map { [$0] } ?? [])
+        service.file = file
+        service.checks = [name]
+        return service
     }
 
     var inConsulForm: FileValue { value.adding(["CheckID": FileValue(id)]) }

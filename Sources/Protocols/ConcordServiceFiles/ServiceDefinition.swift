@@ -123,7 +123,7 @@ struct ServiceDefinition: Sendable {
         var checks = consulChecks + separate
         guard nativeChecks.count + checks.count <= HealthLimits.checksPerInstanceMax else {
             let limit = HealthLimits.checksPerInstanceMax
-            throw FileFault(line: line, reason: "a service may have \(limit) checks, with those of the whole machine")
+            throw FileFault(line: line, reason: "a service may have \(limit) checks")
         }
         var own = Set(nativeChecks.compactMap { $0["name"]?.text })
         func claim(_ name: String) -> Bool { isNative ? own.insert(name).inserted : taken.insert(name).inserted }

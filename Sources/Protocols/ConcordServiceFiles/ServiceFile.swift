@@ -1,5 +1,5 @@
 import ConcordAPI
-import ConcordConsul
+package import ConcordConsul
 package import ConcordModel
 
 /// A file as it was found on the disk.
@@ -38,15 +38,20 @@ package struct SavedFile: Equatable, Sendable {
 
 /// One of an agent's service files, in Consul's form or in Concord's.
 package struct ServiceFile: Sendable {
-    /// A check that the agent runs as a program.
+    /// A check that the agent runs as a program, or as an alias of others.
     package struct Command: Hashable, Sendable {
         package var check: String
-        /// Empty if no usable file has the check, which must then fail.
+        /// Empty for an alias, and if no usable file has the check, which must then fail.
         package var arguments: [String]
         package var schedule: ProbeSchedule
         package var timeoutMilliseconds: UInt64
         /// Consul takes the exit code 1 for a warning.
         package var warnsWithOne: Bool
+        /// Whether the agent is about to remove the check, which then fails only if that takes a whole interval.
+        package var isLeaving = false
+        package var alias: CheckAlias?
+        /// The token with which an alias reads, if not the agent's.
+        package var token: String?
 
         package init(
             check: String, arguments: [String], schedule: ProbeSchedule, timeoutMilliseconds: UInt64, warnsWithOne: Bool
@@ -59,7 +64,7 @@ package struct ServiceFile: Sendable {
         }
     }
 
-    /// A service, as the request that registers it.
+    /// A service or a check of the whole machine, as the request that registers it.
     package struct Service: Equatable, Sendable {
         package var file = ""
         package var line: Int
@@ -90,6 +95,8 @@ package struct ServiceFile: Sendable {
     private(set) var checks: [FiledCheck] = []
     /// The first reason to refuse the file, which then has no `services`.
     private(set) var fault: FileFault?
+    /// What the agent does not do for the file, although it takes the rest.
+    private(set) var omission: FileFault?
     /// Whether the file may have been meant to have services, or separate checks, that are missing here.
     private(set) var mayLackServices = false
     var mayLackChecks = false
@@ -106,6 +113,7 @@ package struct ServiceFile: Sendable {
                 case "service", "services":
                     for service in value.elements { add(service: service, in: saved.path, machine) }
                 case "check", "checks": for check in value.elements { add(check: check, machine) }
+                case "watches": if !value.elements.isEmpty { omit(watches: value) }
                 default: if !KnownMembers.agentSettings.contains(name) { refuse(setting: name, value) }
                 }
             }
@@ -142,12 +150,16 @@ package struct ServiceFile: Sendable {
         }
     }
 
+    private mutating func omit(watches: FileValue) {
+        let reason = "'watches' are not run by Concord's agent; run consul watch for each, and remove them here"
+        omission = omission ?? FileFault(line: watches.line, reason: reason)
+    }
+
     private mutating func refuse(setting name: String, _ value: FileValue) {
         let key = FileValue.key(name)
         let reason =
             switch key {
             case "kind", "connect", "configentries": "belongs to the service mesh, which Concord does not support"
-            case "watches": "is not run by Concord's agent; use consul watch"
             default: "is no service, check or setting of Consul's agent"
             }
         refuse(FileFault(line: value.line, reason: "\(name.quoted) \(reason)"))
@@ -159,10 +171,11 @@ package struct ServiceFile: Sendable {
 }
 
 extension ServiceFile.Command {
-    init(missing check: String) {
+    init(missing check: String, isLeaving: Bool = false) {
         self.init(
             check: check, arguments: [], schedule: ProbeSchedule(fall: 1, rise: 1), timeoutMilliseconds: 0,
             warnsWithOne: false)
+        self.isLeaving = isLeaving
     }
 }
 

@@ -23,6 +23,7 @@ package enum ServiceFolder {
     {
         var view = MachineView(cluster: 0, secret: 0, lease: nil)
         view.address = configuration.address ?? "127.0.0.1"
+        view.fleet = MachineView.Fleet(condition: [], machinesCount: 1, isInDoubt: false)
         var filed = FiledServices()
         let complaints = filed.load(files, machine: Array(configuration.name.utf8), view: view)
         return (filed, complaints)

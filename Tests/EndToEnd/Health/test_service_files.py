@@ -3,10 +3,11 @@ import json
 import os
 import signal
 import subprocess
+from collections.abc import Callable
 from pathlib import Path
 
 from launcher import PROGRAMS, Member, Process, check, equal, run, until, urls
-from machines import Machine, secure_cluster
+from machines import CONSUL, NATIVE, Machine, secure_cluster
 from packages import needs
 from support import Service, becomes, dig, stays
 
@@ -38,7 +39,10 @@ def main() -> None:
         (machine.folder / name).write_text(text)
     without_starting(machine, members)
     separate_checks(machine.start(), members[0])
+    checks_of_the_machine(machine, members[0])
+    aliases(machine, members[0])
     machine.stop()
+    docker_and_watches(Machine("dock", 13, members), members[0])
     containers(machine)
     first_process(Machine("box", 11, members), members[0])
     low_ports(Machine("unit", 12, members), members[0])
@@ -53,7 +57,7 @@ def without_starting(machine: Machine, members: list[Member]) -> None:
                                 capture_output=True, text=True, check=False)
         return result.returncode, result.stdout + result.stderr
 
-    equal(outcome(), (0, "valid: machine one, 2 services with 3 checks\n"), "good settings")
+    equal(outcome(), (0, "valid: machine one, 2 services with 2 checks\n"), "good settings")
     Path("bad.d").mkdir()
     Path("bad.d/a.hcl").write_text('service {\n  name = "a"\n  prot = 1\n}')
     Path("pipe.d").mkdir()
@@ -94,6 +98,90 @@ def separate_checks(machine: Machine, member: Member) -> None:
         machine.process.signal(signal.SIGHUP)
         becomes(listed, ["own", "web"], "the services after the typo is mended")
     print("a check that nobody runs does not pass")
+
+
+def put(machine: Machine, route: str, body: object = None) -> None:
+    answer = machine.ask("PUT", f"{CONSUL}/v1/agent/{route}", body, "agent" if route == "reload" else "app")
+    check(answer.status == 200, f"{route}: {answer}")
+
+
+def checks_of_the_machine(machine: Machine, member: Member) -> None:
+    def listed() -> list[str]:
+        return [name for name in ("job", "own", "web") if Service(member, name).listed()]
+
+    def follows(what: str, fail: Callable[[], object], mend: Callable[[], object]) -> None:
+        fail()
+        becomes(listed, [], f"the services while {what} fails")
+        shown = machine.ask("GET", f"{NATIVE}/v1/services/job?all").json["instances"][0]["checks"]
+        equal([(one["name"], one["status"]) for one in shown], [("@node", "failing")], "the reason")
+        mend()
+        becomes(listed, ["job", "own", "web"], f"the services after {what}")
+
+    machine.register({"Name": "job", "Port": 2})
+    follows("a file's command", Path("disk").unlink, Path("disk").touch)
+    (machine.folder / "backup.hcl").write_text('check { name = "backup", ttl = "1h" }')
+    follows("a file's TTL", lambda: put(machine, "reload"), lambda: put(machine, "check/pass/backup"))
+    probe = {"Name": "uplink", "TCP": "127.0.0.1:8090", "Interval": "1s"}
+    follows("a program's probe", lambda: put(machine, "check/register", probe), lambda: machine.serve(8090))
+    put(machine, "reload")
+    equal(sorted(machine.ask("GET", f"{CONSUL}/v1/agent/checks").json.keys() - {"ready", "service:job",
+          "service:own:one"}), ["backup", "disk", "uplink"], "the checks after a reload")
+    put(machine, "check/deregister/uplink")
+    follows("a report", lambda: put(machine, "check/fail/backup"), lambda: remove(machine, "backup.hcl"))
+    equal(machine.ask("GET", f"{NATIVE}/v1/machines").json["machines"][0]["instances"], 3, "the machine's instances")
+    print("a check of the whole machine, from a file or a program, reaches the services of both")
+
+
+def remove(machine: Machine, name: str) -> None:
+    (machine.folder / name).unlink()
+    put(machine, "reload")
+
+
+def aliases(machine: Machine, member: Member) -> None:
+    subjects = {"near": {"alias_service": "web"}, "bare": {"alias_service": "job"}, "lost": {"alias_service": "none"},
+                "far": {"alias_node": "outer"}}
+    services = [{"name": name, "check": {**subject, "status": "passing"}} for name, subject in subjects.items()]
+    (machine.folder / "aliases.json").write_text(json.dumps({"services": services}))
+
+    def listed() -> list[str]:
+        return [name for name in subjects if Service(member, name).listed()]
+
+    def state(status: str) -> None:
+        node = {"Node": "outer", "Address": "192.0.2.1", "Check": {"Name": "ping", "Status": status}}
+        equal(machine.ask("PUT", f"{CONSUL}/v1/catalog/register", node).status, 200, "the other node")
+
+    put(machine, "reload")
+    becomes(listed, ["near", "bare"], "the aliases of what exists")
+    state("passing")
+    Path("ready").unlink()
+    becomes(listed, ["bare", "far"], "the aliases of what passes")
+    state("critical")
+    Path("ready").touch()
+    becomes(listed, ["near", "bare"], "the aliases afterwards")
+    print("an alias check follows a service or another node")
+
+
+def docker_and_watches(machine: Machine, member: Member) -> None:
+    """Like Docker's own program, the stand-in exits with 1 if the container does not run."""
+    Path("bin").mkdir()
+    Path("bin/docker").write_text('#!/bin/sh\n[ "$1" = exec ] || { cat state; exit; }\n'
+                                  '[ "$3" = db ] && grep -q running state || exit 1\nshift 3; exec "$@"\n')
+    Path("bin/docker").chmod(0o755)
+    machine.wrapper += ["env", f"PATH={Path('bin').resolve()}:{os.environ['PATH']}"]
+    inside = {"docker_container_id": "db", "shell": "/bin/sh", "args": ["sh", "-c", "exit $(cat code)"],
+              "interval": "1s"}
+    (machine.folder / "db.json").write_text(json.dumps({"service": {"name": "db", "check": inside},
+                                                        "watches": [{"type": "nodes", "args": ["true"]}]}))
+    machine.start()
+    for state, code, status in [("running", 0, "passing"), ("running", 1, "warning"), ("exited", 0, "critical")]:
+        Path("state").write_text(state)
+        Path("code").write_text(str(code))
+        becomes(lambda: [(one["Type"], one["Status"]) for one in machine.ask(
+            "GET", f"{CONSUL}/v1/health/checks/db").json], [("docker", status)], f"the check with {state} and {code}")
+    put(machine, "reload")
+    until(lambda: "'watches' are not run" in member.concord("machines", "list"), "the watches are a fault")
+    machine.stop()
+    print("a Docker check tells a stopped container from a warning, and watches beside it are a fault")
 
 
 def containers(machine: Machine) -> None:

@@ -5,12 +5,14 @@ package import ConcordModel
 
 /// What a member makes of the body of `PUT /v1/agent/service/register`, so that an agent can know it beforehand.
 package struct AgentService: Sendable {
-    /// The program of a script check.
+    /// What the agent runs for a script check, a Docker check or an alias check.
     package struct Script: Sendable {
         package let check: String
         package let arguments: [String]
         package let schedule: ProbeSchedule
         package let timeoutMilliseconds: UInt64
+        /// If it is set, there are no arguments.
+        package var alias: CheckAlias?
     }
 
     package let key: ServiceInstanceKey
@@ -25,8 +27,9 @@ package struct AgentService: Sendable {
             guard let instance = registration.instance else { throw ConsulReply(400, "Missing service name") }
             key = instance.name
             checks = registration.checks
-            scripts = try reader.checks(of: fields).map { check throws(ConsulReply) in try check.script() }
-                .compactMap { $0 }
+            scripts = try reader.checks(of: fields).map { check throws(ConsulReply) in try check.script(on: reader.node)
+            }
+            .compactMap { $0 }
         } catch {
             throw Problem(.invalidRequest, error.response.body.text)
         }

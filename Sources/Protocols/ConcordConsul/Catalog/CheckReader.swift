@@ -41,22 +41,18 @@ struct CheckReader {
     }
 
     func addAgentCheck(to registration: inout ConsulRegistration, _ reader: RegistrationReader) throws(ConsulReply) {
-        let leftOut = [
-            ("Docker", ["DockerContainerID"]), ("alias", ["AliasNode", "AliasService"]), ("UDP", ["UDP"]),
-            ("H2PING", ["H2PING"]), ("OSService", ["OSService"]),
-        ]
-        if let kind = leftOut.first(where: { $0.1.contains(where: fields.isSet) }) {
-            throw .unsupported("\(kind.0) checks")
+        if let kind = ["UDP", "H2PING", "OSService"].first(where: fields.isSet) {
+            throw .unsupported("\(kind) checks")
         }
         try refuseLeftOutOptions()
         try fields.refuseMembers(beyond: .check)
         let (ttl, interval) = (try fields.milliseconds("TTL"), try fields.milliseconds("Interval"))
         let source: CheckDefinition.Source
-        if ["Args", "ScriptArgs", "Script"].contains(where: fields.isSet) {
+        if let filedKind {
             guard reader.machine?.isFromFile == true else {
-                throw .unsupported("script checks, except in the service files of an agent")
+                throw .unsupported("\(filedKind) checks, except in the service files of an agent")
             }
-            _ = try script()
+            _ = try script(on: reader.node)
             source = .reported(ttlMilliseconds: nil)
         } else if let probe = try probe(reader) {
             guard interval > 0, ttl == 0 else {
@@ -68,7 +64,7 @@ struct CheckReader {
             source = .reported(ttlMilliseconds: max(ttl, HealthLimits.ttlMilliseconds.lowerBound))
         }
         let check = CheckDefinition(name: "", source: source)
-        let type = check.probe?.kindName ?? (check.ttlMilliseconds == nil ? "script" : "ttl")
+        let type = check.probe?.kindName ?? filedKind?.lowercased() ?? "ttl"
         try add(source, showing: ["Type": GoJSON(type)], to: &registration)
 
         let removal = try fields.milliseconds("DeregisterCriticalServiceAfter")
@@ -76,6 +72,13 @@ struct CheckReader {
         // Consul's minimum is a minute.
         let bounded = min(max(removal, 60_000), HealthLimits.removeAfterMilliseconds.upperBound)
         registration.removeAfterMilliseconds = min(registration.removeAfterMilliseconds ?? .max, bounded)
+    }
+
+    /// The kind of a check that an agent runs only if its own files have it.
+    private var filedKind: String? {
+        if fields.isSet("DockerContainerID") { return "Docker" }
+        if ["Args", "ScriptArgs", "Script"].contains(where: fields.isSet) { return "script" }
+        return fields.isSet("AliasNode") || fields.isSet("AliasService") ? "alias" : nil
     }
 
     /// Ignoring one of these would change the check's result.
@@ -95,18 +98,40 @@ struct CheckReader {
             warn: (1..<fall).contains(warn) ? warn : nil)
     }
 
-    /// Returns the program of a script check, or `nil` for any other check.
-    func script() throws(ConsulReply) -> AgentService.Script? {
+    /// Returns `nil` for a check that may also come from a request.
+    func script(on node: String) throws(ConsulReply) -> AgentService.Script? {
+        guard let filedKind else { return nil }
+        guard filedKind != "alias" else { return try alias(on: Array(node.utf8)) }
         guard !fields.isSet("Script") else { throw ConsulReply(400, "Invalid check: give the script's words as Args") }
-        let words = try fields.strings("Args") + fields.strings("ScriptArgs")
-        guard !words.isEmpty else { return nil }
+        let words = try (fields.strings("Args") + fields.strings("ScriptArgs")).map(\.text)
+        guard !words.isEmpty else { throw ConsulReply(400, "Invalid check: a Docker check needs Args") }
+        let container = try fields.first("DockerContainerID").map { ["/bin/sh", "-c", Self.dockerScript, $0.text] }
         guard try fields.milliseconds("Interval") > 0 else {
             throw ConsulReply(400, "Invalid check: a script needs an Interval")
         }
         let timeout = try fields.milliseconds("Timeout")
         return AgentService.Script(
-            check: CheckReader.name(of: id).text, arguments: words.map(\.text), schedule: try schedule(),
+            check: CheckReader.name(of: id).text, arguments: (container ?? []) + words, schedule: try schedule(),
             timeoutMilliseconds: timeout == 0 ? 30_000 : timeout)
+    }
+
+    /// `docker exec` also exits with 1 if it cannot run the command, which must not pass for the command's warning.
+    private static let dockerScript = """
+        docker exec -- "$0" "$@"; code=$?; [ $code = 1 ] || exit $code
+        [ "$(docker container inspect -f '{{.State.Status}}' -- "$0")" = running ] && exit 1; exit 2
+        """
+
+    private func alias(on node: [UInt8]) throws(ConsulReply) -> AgentService.Script {
+        guard !["HTTP", "TCP", "GRPC", "TTL"].contains(where: fields.isSet) else {
+            throw ConsulReply(400, "Invalid check: an alias check has no target and no TTL")
+        }
+        let alias = CheckAlias(
+            node: try fields.first("AliasNode")?.asName("AliasNode") ?? node,
+            serviceID: try fields.bytes("AliasService"), ownNode: node)
+        return AgentService.Script(
+            check: CheckReader.name(of: id).text, arguments: [],
+            schedule: ProbeSchedule(intervalMilliseconds: ConsulCallLimits.aliasMilliseconds, fall: 1, rise: 1),
+            timeoutMilliseconds: 0, alias: alias)
     }
 
     private func add(_ source: CheckDefinition.Source, showing shown: GoJSON, to registration: inout ConsulRegistration)

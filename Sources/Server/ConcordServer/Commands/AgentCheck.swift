@@ -24,7 +24,9 @@ enum AgentCheck {
             StandardStream.error.write("concordd agent: \(error)\n")
             return .configuration
         }
-        for complaint in complaints { StandardStream.error.write("concordd agent: \(complaint.text)\n") }
+        for complaint in complaints + filed.omissions {
+            StandardStream.error.write("concordd agent: \(complaint.text)\n")
+        }
         for variable in variables {
             StandardStream.error.write("\(variable.name) has no effect; did you mean \(variable.nearest)?\n")
         }
@@ -32,7 +34,7 @@ enum AgentCheck {
         func counted(_ count: Int, _ noun: String) -> String { "\(count) \(noun)\(count == 1 ? "" : "s")" }
         let checksCount = filed.services.reduce(0) { $0 + $1.checks.count }
         StandardStream.output.write(
-            "valid: machine \(configuration.name), \(counted(filed.services.count, "service")) with "
+            "valid: machine \(configuration.name), \(counted(filed.servicesCount, "service")) with "
                 + "\(counted(checksCount, "check"))\n")
         return .success
     }

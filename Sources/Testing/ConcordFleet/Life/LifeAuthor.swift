@@ -98,7 +98,7 @@ struct LifeAuthor {
 
     mutating func file(_ path: String, checking serviceID: String?) -> DrawnFile {
         let kinds = DrawnCheck.Kind.allCases.filter { $0 != .ttl || serviceID != nil }
-        let check = check(kinds, isConsul: true, id: String(path.prefix(1)))
+        let check = check(kinds, isConsul: true, id: (serviceID == nil ? "node-" : "") + path.prefix(1))
         let text = text(path, check: members(of: check, serviceID))
         return DrawnFile(check: check, serviceID: serviceID, saved: SavedFile(path: path, text: text))
     }
@@ -123,8 +123,6 @@ struct LifeAuthor {
             let checks = (0..<9).map { check([.tcp], isConsul: isConsul, id: "many\($0)").members(address: "") }
             parts[last]["check"] = nil
             parts[last]["checks"] = .array(checks.map(JSON.object))
-        case 7...8 where good.check != nil && good.serviceID == nil:
-            parts = [["id": String(path.prefix(1)).json, "ttl": "10s".json]]
         default: parts[last]["typo"] = .bool(true)
         }
         let text = good.check == nil ? text(path, parts, isConsul: isConsul) : text(path, check: parts[0])

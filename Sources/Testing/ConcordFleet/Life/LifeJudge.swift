@@ -17,6 +17,7 @@ struct LifeJudge {
     var before: [LifeInstance] = []
     var leeway = Leeway.nothing
     private(set) var rows: [String: LifeRow] = [:]
+    private(set) var machineStatuses: [String: CheckStatus] = [:]
     private(set) var revision = Revision.zero
     /// The latest revision of an instance that exists.
     private(set) var lastChange = Revision.zero
@@ -62,10 +63,17 @@ struct LifeJudge {
         revision = state.revision
         lastChange = all.map(\.instance.revision).max() ?? .zero
         rows = [:]
+        machineStatuses = [:]
+        let machine = state.answer(.coordination(.machine(name: Array("m1".utf8))), &budget)
+        if case .coordination(.machine(let view?)) = machine {
+            for check in view.instances.filter(\.key.isNodeCheck).flatMap(\.checks) {
+                machineStatuses[check.definition.name] = check.status ?? check.definition.initialStatus
+            }
+        }
         for registered in all {
             let (view, health) = (registered.instance, registered.instance.health)
             let isSilent = health?.silentSince != nil
-            var checks: [String: CheckStatus] = [:]
+            var checks = machineStatuses.mapValues { isSilent ? .unreachable : $0 }
             for check in health?.checks ?? [] {
                 let name = check.definition.name
                 let isShared = name.hasPrefix(DrawnCheck.sharedID) && checks[DrawnCheck.sharedID] == nil

@@ -92,11 +92,9 @@ struct LifeModel {
         for (path, file) in files {
             for service in file.services {
                 var checks = checks(of: service)
-                for (other, separate) in files where separate.serviceID ?? service.reference == service.reference {
+                for (other, separate) in files where separate.serviceID == service.reference {
                     guard let check = separate.check, let id = check.id else { continue }
-                    let own = service.isConsul ? id : "file:\(id)"
-                    let common = service.isConsul ? "node:\(id):\(service.reference)" : "node:\(id)"
-                    checks.append((separate.serviceID == nil ? common : own, other == forgotten ? .lost : check))
+                    checks.append((service.isConsul ? id : "file:\(id)", other == forgotten ? .lost : check))
                 }
                 if path == forgotten { checks = checks.map { ($0, $1.kind == .command ? .lost : $1) } }
                 all.append(instance(service, isFromFile: true, checks))
@@ -105,15 +103,28 @@ struct LifeModel {
         return all
     }
 
+    /// The checks of the whole machine. They count among those of every instance.
+    var machineChecks: [(name: String, check: DrawnCheck)] {
+        held.sorted { $0.key < $1.key }.compactMap { path, file in
+            guard file.serviceID == nil, let check = file.check, let id = check.id else { return nil }
+            return (id, path == forgotten ? .lost : check)
+        }
+    }
+
+    var machineStatuses: [String: CheckStatus] {
+        Dictionary(uniqueKeysWithValues: machineChecks.map { ($0.name, health[$0.check.target] ?? .passing) })
+    }
+
     private func checks(of service: DrawnService) -> [(name: String, check: DrawnCheck)] {
         (service.checks + (service.addedCheck.map { [$0] } ?? [])).enumerated().map { position, check in
             (check.id ?? "service:\(service.consulID)" + (service.checks.count > 1 ? ":\(position + 1)" : ""), check)
         }
     }
 
-    private func instance(_ service: DrawnService, isFromFile: Bool, _ checks: [(name: String, check: DrawnCheck)])
+    private func instance(_ service: DrawnService, isFromFile: Bool, _ own: [(name: String, check: DrawnCheck)])
         -> LifeInstance
     {
+        let checks = own + machineChecks
         var statuses: [String: CheckStatus] = [:]
         for (name, check) in checks {
             let reported = reports[Report(key: service.key, name: name, target: check.target)]

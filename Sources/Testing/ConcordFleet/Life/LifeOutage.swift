@@ -45,6 +45,7 @@ final class LifeOutage {
 
     func run() throws {
         try life.restartAgent(stale: stale)
+        try life.passMachineChecks()
         var service = life.author.service("job", isConsul: true, ofProgram: true)
         service.checks = [life.author.check([.tcp], isConsul: true, id: nil)]
         try change(&service)

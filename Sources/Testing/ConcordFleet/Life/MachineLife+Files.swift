@@ -110,7 +110,13 @@ extension MachineLife {
 
     // MARK: Checks
 
-    var checksThatRun: [DrawnCheck] { wanted.flatMap(\.checks).map(\.check).filter(\.isRun) }
+    var checksThatRun: [DrawnCheck] {
+        let common = model.machineChecks
+        let own = wanted.flatMap(\.checks).filter { named in !common.contains { $0.name == named.name } }
+        return (own + common).map(\.check).filter(\.isRun)
+    }
+
+    func passMachineChecks() throws { for (_, check) in model.machineChecks { try flip(check, to: .passing) } }
 
     func otherStatus(of check: DrawnCheck) -> CheckStatus {
         let statuses: [CheckStatus] = check.canWarn ? [.passing, .warning, .failing] : [.passing, .failing]

@@ -210,6 +210,9 @@ package final class MachineLife {
         else { return "the machine is \(stored.map { "\($0)" } ?? "unknown")" }
         guard !awaitsReading else { return "the agent has not read its files" }
         guard model.isAway || cluster.now < host.core?.standing.safeUntil ?? 0 else { return "the agent has no lease" }
+        guard model.isAway || judge.machineStatuses == model.machineStatuses else {
+            return "the machine's checks are \(judge.machineStatuses.map { "\($0)=\($1)" }.sorted())"
+        }
         return judge.difference(from: wanted)
     }
 

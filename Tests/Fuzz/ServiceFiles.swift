@@ -12,7 +12,10 @@ func fuzz(_ input: [UInt8]) {
     // These get the input's separate checks.
     let others = #"{"services": [{"name": "first"}, {"service": "second", "port": 1}]}"#
     let text = String(decoding: input, as: UTF8.self)
-    for path in ["b.json", "b.hcl"] {
+    // Only a view with a fleet gives the machine checks of its own.
+    let fleet = MachineView.Fleet(condition: [], machinesCount: 1, isInDoubt: false)
+    for (path, fleet) in [("b.json", fleet), ("b.hcl", fleet), ("b.hcl", nil)] {
+        view.fleet = fleet
         var filed = FiledServices()
         let files = [SavedFile(path: "a.json", text: others), SavedFile(path: path, text: text)]
         for complaint in filed.load(files, machine: Array("box".utf8), view: view) {

@@ -208,7 +208,7 @@ package struct AgentStanding: Sendable {
     package var files = FilesVerdict()
 
     /// Whether the agent could pass the report on later.
-    package func knowsCheck(of report: CallerReport) -> Bool {
+    func knowsCheck(of report: CallerReport) -> Bool {
         reportedChecks.contains { $0.isMeant(by: report.stated) }
     }
 }

@@ -31,6 +31,12 @@ package struct MemberRoster<Member: Hashable & Sendable>: Sendable {
         silentAt = silentAt.filter { all.contains($0.key) }
     }
 
+    /// A URL that no member has may still be that of a proxy, to which the agent returns whenever it works.
+    package func faultOfConfigured(among named: [Member]) -> String? {
+        let areGone = !configured.contains(current) && !configured.contains(where: named.contains)
+        return areGone ? "none of --members is a member, or leads to one; give it the present ones" : nil
+    }
+
     // MARK: Going home
 
     /// Returns the member to ask whether it is ready. Otherwise a rolling restart would herd a fleet onto one member.

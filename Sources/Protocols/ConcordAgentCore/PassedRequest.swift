@@ -153,7 +153,7 @@ package struct PassedRequest: Sendable {
     }
 
     /// Is set if the request reports the status of a check.
-    package var report: CallerReport? {
+    var report: CallerReport? {
         guard request.method == .put, isBelow("/v1/agent/check/", "/v1/services/"),
             let stated = StatedReport(path: request.path, query: request.query, body: request.body, isConsul: isConsul)
         else { return nil }
@@ -161,7 +161,7 @@ package struct PassedRequest: Sendable {
     }
 
     /// Is equal for all reports of one caller about one check. It holds no secret.
-    package func cacheKey(of report: CallerReport) -> [UInt8] {
+    func cacheKey(of report: CallerReport) -> [UInt8] {
         digest(of: [credentials, [isConsul ? ArraySlice(report.stated.check.utf8) : request.path]])
     }
 

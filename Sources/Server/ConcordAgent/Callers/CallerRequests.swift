@@ -93,8 +93,8 @@ final class CallerRequests {
             lookups.answer(onward, key: passed.cacheKey, wait: wait, while: isWanted) { [agent] result in
                 finish(result.map { .whole($1 ? passed.corrected($0, by: agent.loop.standing) : $0) })
             }
-        } else if let report = passed.report {
-            deliver(report, passed, onward, while: isWanted, then: finish)
+        } else if let delivery = ReportDelivery(passed) {
+            deliver(delivery, after: nil, passed, onward, while: isWanted, then: finish)
         } else if passed.concernsAgent {
             link.call(onward, passed.terms, use: .brief, while: isWanted) { [self] result in
                 guard case .success(let response) = result else { return finish(result.map(MemberAnswer.whole)) }
@@ -105,27 +105,18 @@ final class CallerRequests {
         }
     }
 
-    /// While the members are away, the agent takes a report itself if they have accepted one of that caller about that check.
     private func deliver(
-        _ report: CallerReport, _ passed: PassedRequest, _ onward: MemberRequest, while isWanted: @escaping () -> Bool,
-        then finish: @escaping MemberAnswer.Finish
+        _ delivery: ReportDelivery, after result: AgentCall.Answer?, _ passed: PassedRequest, _ onward: MemberRequest,
+        while isWanted: @escaping () -> Bool, then finish: @escaping MemberAnswer.Finish
     ) {
-        let key = passed.cacheKey(of: report)
-        let keep = { [self] () -> Bool in
-            guard let last = lookups.last(for: key), agent.loop.standing.knowsCheck(of: report) else { return false }
-            agent.loop.post(.reported(report, isDelivered: false))
-            finish(.success(.whole(last.response)))
-            return true
-        }
-        if link.roster.awaySince != nil, keep() { return }
-        link.call(onward, passed.terms, use: .brief, while: isWanted) { [self] result in
-            if case .success(let response) = result, !response.lacksLeader {
-                lookups.record(response, for: key)
-                if response.status == 200 { agent.loop.post(.reported(report, isDelivered: true)) }
-            } else if keep() {
-                return
+        switch lookups.step(of: delivery, after: result, agent.loop.standing) {
+        case .ask:
+            link.call(onward, passed.terms, use: .brief, while: isWanted) { [self] in
+                deliver(delivery, after: $0, passed, onward, while: isWanted, then: finish)
             }
-            finish(result.map(MemberAnswer.whole))
+        case .end(let answer, let input):
+            if let input { agent.loop.post(input) }
+            finish(answer.map(MemberAnswer.whole))
         }
     }
 

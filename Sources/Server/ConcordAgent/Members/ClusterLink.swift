@@ -75,7 +75,7 @@ final class ClusterLink {
             roster.follow(usable)
             (configured + usable).forEach(wires.prepare)
             locate(named)
-            checkGiven(against: named)
+            if loop.isAttached { loop.post(.fault(.givenMembers, roster.faultOfConfigured(among: named))) }
         case .dropConnections: wires.drop { _ in true }
         }
     }
@@ -88,14 +88,6 @@ final class ClusterLink {
             loop.post(.besideMember(isBeside))
         }
         do { try events.offload("resolve", { hostsMember(of: members) }, then: finish) } catch { finish(nil) }
-    }
-
-    /// A URL that no member has may still be that of a proxy, to which the agent returns whenever it works.
-    private func checkGiven(against named: [MemberURL]) {
-        guard loop.isAttached else { return }
-        let areGone = !configured.contains(roster.current) && !configured.contains(where: named.contains)
-        let text = "none of --members is a member, or leads to one; give it the present ones"
-        loop.post(.fault(.givenMembers, areGone ? text : nil))
     }
 
     /// Passes inputs to the core, and tells it if the member has changed.

@@ -44,7 +44,11 @@ final class Lookups {
         }
     }
 
-    func record(_ response: ServiceResponse, for key: [UInt8]) { cache.record(response, for: key, now: now) }
+    func step(of delivery: ReportDelivery, after result: AgentCall.Answer?, _ standing: AgentStanding)
+        -> ReportDelivery.Step
+    {
+        delivery.next(after: result, link.roster, &cache, standing, now: now)
+    }
 
     func forget() { cache.removeAll() }
 

@@ -89,4 +89,6 @@ package enum AgentLimits {
     /// The removals that are remembered for a restore of the cluster, and the size of each.
     static let removalsMax = 1000
     static let removalBytesMax = 2048
+    /// After a restore, the operator has this long to let in the tokens that the backup lacks.
+    static let restoredTokensMilliseconds: UInt64 = 86_400_000
 }

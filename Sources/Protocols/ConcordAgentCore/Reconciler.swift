@@ -49,8 +49,10 @@ struct Reconciler {
     /// The instances that may be failing only for want of the agent's report: they are new, have recovered, or have moved
     /// with the machine. If `remove_after` is quicker than that report, they are restored.
     private var recovering: Set<ServiceInstanceKey> = []
-    /// Those that met a limit, which wait for the next refresh so that they hold nothing back.
+    /// Those that met a limit or await their token, which wait for the next refresh so that they hold nothing back.
     private var postponed: [RegistrationSubject] = []
+    /// Until then a refused token may only be newer than the backup from which the cluster has been restored.
+    private var awaitsTokensUntil: UInt64 = 0
 
     var nextDeadline: UInt64 {
         pending != nil ? .max : max(retryAt, min(refreshAt, files.nextDeadline, reported.owed.map(\.at).min() ?? .max))
@@ -225,7 +227,8 @@ struct Reconciler {
             guard !isDone else { return remembered.restored(subject) }
             let name = String(decoding: subject.id, as: UTF8.self)
             desk.notify(.registrationRefused("\(name) could not be restored with its token: \(response.complaint)"))
-            if response.isTransient { postponed.append(subject) } else { remembered.forget(subject) }
+            let awaitsToken = (response.status == 401 || response.status == 403) && desk.now < awaitsTokensUntil
+            if response.isTransient || awaitsToken { postponed.append(subject) } else { remembered.forget(subject) }
         case .repair(let repair):
             isStale = true
             repairs.finish(repair)
@@ -267,7 +270,10 @@ struct Reconciler {
             let taken = recovering.subtracting(read.instances.map(\.key))
             lost += remembered.missing(from: read).filter { taken.contains(where: $0.names) && !lost.contains($0) }
         }
-        if repairs.compare(read, remembered, files) { remembered.outdateAll() }
+        if repairs.compare(read, remembered, files) {
+            remembered.outdateAll()
+            awaitsTokensUntil = desk.now + AgentLimits.restoredTokensMilliseconds
+        }
         if wasAway {
             lost = remembered.missing(from: read).filter { !postponed.contains($0) }
         } else if lost.isEmpty, postponed.isEmpty, !isStale {

@@ -19,9 +19,9 @@ package enum FleetChange: CaseIterable, Sendable {
 
 extension Fleet {
     /// The lease runs out, and the leader confirms that.
-    private var deathPromise: UInt64 { ttl + 1500 }
+    var deathPromise: UInt64 { ttl + 1500 }
     /// The old lease may have to run out first.
-    private var returnPromise: UInt64 { ttl + 2000 + checkPromise }
+    var returnPromise: UInt64 { ttl + 2000 + checkPromise }
 
     /// - Parameter isRough: whether a member fails and answers get lost meanwhile.
     func make(_ change: FleetChange, isRough: Bool) throws {
@@ -54,7 +54,11 @@ extension Fleet {
         case .clone: try clone(machine)
         case .scaleIn: try scaleIn()
         case .thinning: try thinOut()
-        case .mostDie: try killMost()
+        case .mostDie:
+            try awaitWitnesses()
+            let victims = 0..<(4 + Int(cluster.random.below(2)))
+            try killBeforeWitnesses(victims)
+            for position in victims { try boot(at: position, isSame: true) }
         case .agentStaysDown: try outlastRemoval(withoutAgentOf: machine)
         case .partition: try partition()
         case .stragglers: try healInSteps()
@@ -76,7 +80,7 @@ extension Fleet {
     }
 
     /// Changes the truth, and gives the lists this long to follow.
-    private func promise(_ milliseconds: UInt64, _ change: () throws -> Void) throws {
+    func promise(_ milliseconds: UInt64, _ change: () throws -> Void) throws {
         try look()
         judge.promise = milliseconds
         try change()
@@ -85,7 +89,7 @@ extension Fleet {
 
     private func administer(_ method: HTTPMethod, _ target: String) throws {
         var request = MemberRequest(method: method, target: Array(target.utf8))
-        request.add(token: agentToken)
+        request.add(token: files.tokens[.agent])
         _ = try cluster.ask(request)
     }
 
@@ -148,7 +152,7 @@ extension Fleet {
     // MARK: Power
 
     /// - Parameter departure: `nil` for a crash.
-    private func powerOff(_ machine: FleetMachine, as departure: MachineDeparture?) throws {
+    func powerOff(_ machine: FleetMachine, as departure: MachineDeparture?) throws {
         let entries = machine.healthy
         let heldUntil = machine.session?.isTrusted == true ? machine.core?.standing.safeUntil ?? 0 : 0
         if let departure {
@@ -161,7 +165,7 @@ extension Fleet {
     }
 
     /// Half of the machines come back without their service.
-    private func boot(at position: Int, isSame: Bool) throws {
+    func boot(at position: Int, isSame: Bool) throws {
         let old = machines[position]
         let new = machine(old.name, id: isSame ? old.identity.id : nil, address: draw([old.address, nil]))
         new.isWebHealthy = cluster.random.chance(percent: 50)
@@ -173,7 +177,7 @@ extension Fleet {
     }
 
     /// The lists get no time, because nothing may change.
-    private func restartAgent(of machine: FleetMachine) throws {
+    func restartAgent(of machine: FleetMachine) throws {
         let lease = cluster.state.machine(named: Array(machine.name.utf8))?.lease
         if cluster.random.chance(percent: 50) {
             try machine.step(.depart(.stopped))
@@ -215,14 +219,19 @@ extension Fleet {
         copy.powerOff()
     }
 
+    /// An agent reads its neighbours twice in a TTL, and a read and its round take up to a second.
+    private var witnessRound: UInt64 { ttl / 2 + 1500 }
+
+    /// Two rounds of a witness fail after a lease has ended.
+    var witnessPromise: UInt64 { deathPromise + witnessRound + 3500 }
+
+    /// Lets each agent try its neighbours.
+    func awaitWitnesses() throws { try cluster.pass(2 * witnessRound) }
+
     /// Most machines crash. The others have reached them before, so their word ends the panic, but removes nothing.
-    private func killMost() throws {
-        // An agent reads its neighbours twice in a TTL, and a read and its round take up to a second.
-        let round = ttl / 2 + 1500
-        try cluster.pass(2 * round)
-        let victims = 0..<(4 + Int(cluster.random.below(2)))
+    func killBeforeWitnesses(_ victims: Range<Int>) throws {
         for position in victims {
-            judge.allow(machines[position].healthy, until: cluster.now + deathPromise + round + 3500)
+            judge.allow(machines[position].healthy, until: cluster.now + witnessPromise)
             try powerOff(machines[position], as: nil)
         }
         try settle()
@@ -233,7 +242,6 @@ extension Fleet {
                 throw Violation("a witness's word has removed an instance")
             }
         }
-        for position in victims { try boot(at: position, isSame: true) }
     }
 
     /// Most machines are cut off, so panic keeps their instances listed, also while they return.
@@ -335,10 +343,10 @@ extension Fleet {
         if keepsID {
             let (text, digest) = cluster.newToken(agentTokenID)
             try cluster.administer(.rotateToken(id: old, digest: digest, overlapMilliseconds: overlap))
-            agentToken = text
+            files.tokens[.agent] = text
         } else {
             agentTokenID += "x"
-            agentToken = try cluster.issueToken(agentTokenID, role: "agent")
+            files.tokens[.agent] = try cluster.issueToken(agentTokenID, role: "agent")
             try cluster.pass(overlap)
             try cluster.administer(.revokeToken(old))
         }

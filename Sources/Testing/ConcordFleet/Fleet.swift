@@ -24,9 +24,9 @@ package final class Fleet {
     let cluster: FleetCluster
     let ttl: UInt64
     let removeAfter: UInt64
-    var agentToken = ""
+    var files = FleetFiles()
     var agentTokenID = "agent"
-    private(set) var programToken = ""
+    var areIDsGiven = false
     /// The latest boot that should have each name.
     var machines: [FleetMachine] = []
     var judge = FleetJudge()
@@ -48,7 +48,8 @@ package final class Fleet {
         do {
             let fleet = try Fleet(seed: seed, trace: trace)
             defer { fleet.end() }
-            try fleet.begin()
+            try fleet.issueTokens()
+            try fleet.start(machinesCount: 6)
             for position in 0..<(only?.count ?? changesPerSeed) {
                 let change = only?[position] ?? fleet.draw(FleetChange.drawn)
                 result.changes.append(change)
@@ -63,7 +64,7 @@ package final class Fleet {
         return result
     }
 
-    private init(seed: UInt64, trace: ((String) -> Void)?) throws {
+    init(seed: UInt64, trace: ((String) -> Void)?) throws {
         cluster = try FleetCluster(seed: seed)
         ttl = 4000 + 1000 * cluster.random.below(3)
         removeAfter = ttl + cluster.random.below(ttl)
@@ -71,25 +72,28 @@ package final class Fleet {
     }
 
     /// Ends the cycles between the machines, their links and the closures.
-    private func end() {
+    func end() {
         for machine in machines { machine.powerOff() }
         cluster.end()
     }
 
-    private func begin() throws {
+    func issueTokens() throws {
         let first = cluster.newToken("first").digest
         try cluster.administer(.initialize(id: Array("first".utf8), digest: first, .closed))
         let shared = [Right(.leases, .write), Right(.services, .write)]
         let machineRight = Right(.services, .admin, Key(Array("/@machines".utf8)))
         try cluster.administer(.setRole(AccessRole(name: Array("agent".utf8), rights: shared + [machineRight])))
         try cluster.administer(.setRole(AccessRole(name: Array("program".utf8), rights: shared + [Right(.kv, .write)])))
-        agentToken = try cluster.issueToken(agentTokenID, role: "agent")
-        programToken = try cluster.issueToken("program", role: "program")
+        files.tokens[.agent] = try cluster.issueToken(agentTokenID, role: "agent")
+        files.tokens[.program] = try cluster.issueToken("program", role: "program")
+    }
+
+    func start(machinesCount: Int) throws {
         cluster.scripted.afterTurn = { [unowned self] member, _ in
             if member.status.revision > listed.revision { try followLists() }
         }
         judge.promise = checkPromise
-        machines = (1...6).map { machine("m\($0)") }
+        machines = (1...machinesCount).map { machine("m\($0)") }
         for machine in machines { try machine.startAgent() }
         try watch()
         try settle()
@@ -212,11 +216,15 @@ package final class Fleet {
         }
     }
 
-    /// Waits for the promised time, and then asks each API for one of the services.
-    func settle() throws {
+    func awaitPromises() throws {
         try look()
         let end = max(judge.settledAt, orphans.map(\.dueAt).max() ?? 0)
         try cluster.pass(end - min(end, cluster.now) + 100)
+    }
+
+    /// Waits for the promised time, and then asks each API for one of the services.
+    func settle() throws {
+        try awaitPromises()
         // Panic would hide it if all of them were locked out.
         if let lost = machines.first(where: { $0.isRunning && cluster.now >= $0.core?.standing.safeUntil ?? 0 }) {
             throw Violation("\(lost.name) runs, but has no lease")
@@ -232,10 +240,11 @@ package final class Fleet {
     func checkLookups(of service: String, through machine: FleetMachine, areStale: Bool) throws {
         let expected = machines.flatMap(\.healthy).filter { $0.service == service }.map(\.address).sorted()
         machine.link?.askedServices.insert(service)
-        func fetch(_ target: String, isConsul: Bool = true) throws -> [UInt8] {
+        func fetch(_ target: String, isConsul: Bool = true, as credential: FleetCredential = .program) throws -> [UInt8]
+        {
             var request = MemberRequest(
                 method: .get, target: Array(((isConsul ? MachineHeader.consulPrefix : "") + target).utf8))
-            request.add(token: programToken)
+            request.add(token: machine.files.tokens[credential] ?? machine.files.tokens[.program])
             request.add("Concord-Machine", machine.core?.standing.header.text ?? [])
             var result: Swift.Result<AgentLookup.Answer, LinkFailure>?
             machine.link?.lookUp(request, key: request.target, wait: nil) { result = $0 }
@@ -259,7 +268,8 @@ package final class Fleet {
             ),
         ]
         for query in [AddressQuery.label(Array(service.utf8)), .service(Array(service.utf8), tag: [])] {
-            let found = AddressQuery.addresses(inReply: try fetch(String(decoding: query.target, as: UTF8.self)))
+            let reply = try fetch(String(decoding: query.target, as: UTF8.self), as: .anonymous)
+            let found = AddressQuery.addresses(inReply: reply)
             answers.append(("DNS", found.map { String(decoding: $0.host, as: UTF8.self) }))
         }
         for (api, addresses) in answers where addresses.sorted() != expected {

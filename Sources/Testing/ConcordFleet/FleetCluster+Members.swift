@@ -21,6 +21,8 @@ extension FleetCluster {
 
     static func position(ofName name: some StringProtocol) -> Int { Int(name.utf8.first ?? 0) - 0x61 }
 
+    static func name(at position: Int) -> String { String(Unicode.Scalar(UInt8(0x61 + position))) }
+
     var positions: [Int] { scripted.members.map { Self.position(ofName: $0.name) } }
 
     func backUp(at member: ScriptedMember? = nil) -> Backup {
@@ -31,16 +33,18 @@ extension FleetCluster {
     }
 
     /// Loses all members, and restores the backup at the address of one of them.
-    func restore(_ backup: Backup, at old: ScriptedMember) throws {
+    /// - Parameter source: the backup's cluster, if the new one takes over from it.
+    func restore(_ backup: Backup, at old: ScriptedMember, succeeding source: ClusterID? = nil) throws {
         let member = makeMember(old.name, like: old)
         let restore = ClusterRestore(
-            member: member.id, name: member.name, peerAddress: member.address, takesOver: false,
-            wallMilliseconds: BackupLimits.wallClock.lowerBound + now)
+            member: member.id, name: member.name, peerAddress: member.address, takesOver: source != nil,
+            wallMilliseconds: max(wallMilliseconds, BackupLimits.wallClock.lowerBound + now))
         _ = try restore.make(
-            backup.state, of: ClusterID(1), at: backup.position, on: member.disk, segmentBytes: Self.segmentBytes)
+            backup.state, of: source ?? ClusterID(1), at: backup.position, on: member.disk,
+            segmentBytes: Self.segmentBytes)
         try openRestored(member)
         let afterTurn = scripted.afterTurn
-        scripted = ScriptedCluster(now: now)
+        scripted = ScriptedCluster(now: scripted.now)
         scripted.afterTurn = afterTurn
         scripted.add(member)
         serve(member)
@@ -50,20 +54,18 @@ extension FleetCluster {
         let directory = try DataDirectory.open(
             member.disk, newMember: member.id, name: member.name, segmentBytes: Self.segmentBytes)
         member.log.hardState = directory.recovered.hardState
-        try member.restart(now: now) {
+        try member.restart(now: scripted.now) {
             $0.record = directory.member.record
             $0.joins = false
             $0.ancestors = ancestors
         }
     }
 
-    /// Adds two voters at addresses that no member has had.
-    func addMembers() throws {
+    /// Adds voters at addresses that no member has had.
+    func addMembers(count: Int = 2) throws {
         let first = max(positions.max() ?? 0, highestPosition) + 1
-        highestPosition = first + 1
-        let joiners = [first, first + 1].map {
-            makeMember(String(Unicode.Scalar(UInt8(0x61 + $0))), like: scripted.members[0])
-        }
+        highestPosition = first + count - 1
+        let joiners = (first...highestPosition).map { makeMember(Self.name(at: $0), like: scripted.members[0]) }
         let additions = joiners.map { MemberAddition(id: $0.id.rawValue, name: $0.name, peerAddress: $0.address) }
         try perform(.changeMembers(ChangeMembersOperation(add: additions)))
         for joiner in joiners {
@@ -71,19 +73,39 @@ extension FleetCluster {
             serve(joiner)
             scripted.connect(joiner)
         }
+        try awaitChange(at: scripted.members[0])
+    }
+
+    /// Removes members, and turns their machines off.
+    func removeMembers(_ old: [ScriptedMember]) throws {
+        try perform(.changeMembers(ChangeMembersOperation(remove: old.map(\.id.rawValue))))
+        let remaining = scripted.members.filter { member in !old.contains { $0 === member } }
+        for member in remaining {
+            try awaitChange(at: member) { !$0.contains { listed in old.contains { $0.name == listed } } }
+        }
+        for member in old { scripted.remove(member) }
+    }
+
+    private func awaitChange(at member: ScriptedMember, toNames isWanted: ([String]) -> Bool = { _ in true }) throws {
         for _ in 0..<100 {
-            let members = scripted.members[0].replica.state.members
-            if members.change == nil, members.members.allSatisfy({ $0.info != nil }) { return }
+            let members = member.replica.state.members
+            if members.change == nil, members.members.allSatisfy({ $0.info != nil }),
+                isWanted(members.members.map(\.name))
+            {
+                return
+            }
             try pass(100)
         }
-        throw Violation("the new members do not become voters")
+        throw Violation("the change of members does not end")
     }
 
     func makeMember(_ name: String, like other: ScriptedMember) -> ScriptedMember {
         var start = ReplicaStart(
-            inMemory: name, id: MemberID(UInt128(random.next())), listed: [], seed: random.next(), now: now)
+            inMemory: name, id: MemberID(UInt128(random.next())), listed: [], seed: random.next(), now: scripted.now)
         start.raft = other.start.raft
         start.stateChecks = other.start.stateChecks
-        return ScriptedMember(start, environment: other.gateway.environment)
+        let member = ScriptedMember(start, environment: other.gateway.environment)
+        member.interference.wallOffset = other.interference.wallOffset
+        return member
     }
 }

@@ -29,6 +29,10 @@ final class FleetCluster {
     var scripted = ScriptedCluster(now: 100_000)
     var highestPosition = 2
     var sites: Sites?
+    /// Whether a connection to an address without a member is refused. Otherwise its packets vanish.
+    var refusesAtFormerMembers = false
+    /// The quiet time that the members' clocks have counted, and those of the machines and the run have not.
+    private var skipped: UInt64 = 0
     /// The latest first.
     private var events: [(at: UInt64, action: () throws -> Void)] = []
     private var connections: [ObjectIdentifier: ([UInt8]) -> Void] = [:]
@@ -62,7 +66,9 @@ final class FleetCluster {
         }
     }
 
-    var now: UInt64 { scripted.now }
+    var now: UInt64 { scripted.now - skipped }
+
+    var wallMilliseconds: UInt64 { scripted.now + scripted.members[0].interference.wallOffset }
 
     /// That of the member which has applied most.
     var state: StateMachine { newest.replica.state }
@@ -81,7 +87,7 @@ final class FleetCluster {
     }
 
     func restart(_ member: ScriptedMember) throws {
-        try member.restart(now: now)
+        try member.restart(now: scripted.now)
         serve(member)
         scripted.connect(member)
     }
@@ -101,6 +107,15 @@ final class FleetCluster {
             while events.last?.at ?? .max <= now { try events.removeLast().action() }
             if now >= end { return }
         }
+    }
+
+    /// Leaves out time in which agents would only have renewed their leases. The members take it for a stall, which
+    /// counts on the cluster clock but not against short leases.
+    func skip(_ milliseconds: UInt64) throws {
+        // A request that is under way would run into its timeout.
+        for _ in 0..<500 where !connections.isEmpty { try pass(10) }
+        scripted.stall(milliseconds)
+        skipped += milliseconds
     }
 
     /// Checks the state now, however much that costs.
@@ -211,8 +226,10 @@ final class FleetCluster {
     func newToken(_ id: String) -> (text: String, digest: [UInt8]) {
         let secret = (0..<4).map { _ in HexadecimalText.text(random.next()) }.joined()
         let text = TokenText.token(id: id, secret: secret)
-        return (text, SHA256.digest(ArraySlice(text.utf8)))
+        return (text, Self.digest(of: text))
     }
+
+    static func digest(of token: String) -> [UInt8] { SHA256.digest(ArraySlice(token.utf8)) }
 
     func issueToken(_ id: String, role: String) throws -> String {
         let (text, digest) = newToken(id)

@@ -25,8 +25,14 @@ class FleetHost {
         var files: () -> [SavedFile] = { [] }
         var run: (ProbeID, AgentChecks.Work) throws -> ProbeResult = { _, _ in .void }
         var observe: (AgentEffects) throws -> Void = { _ in }
-        /// Whether the agent has a build, keeps a memory, and knows that no member runs on its machine.
+        /// Whether the agent has a build, keeps a memory, and knows whether a member runs on its machine.
         var isComplete = false
+        var isBesideMember = false
+        var isIDGiven = false
+        /// The positions in `--members`; by default those of the present members.
+        var members: [Int]?
+        /// When its client certificate ends, since 1970.
+        var certificateEnd: () -> UInt64? = { nil }
     }
 
     let name: String
@@ -63,17 +69,20 @@ class FleetHost {
         self.surroundings = surroundings
         process += 1
         wakeAt = .max
-        link = FleetLink(of: self, cluster, staleMilliseconds: stale)
+        let members = surroundings.members ?? cluster.sites?.positions ?? cluster.positions
+        link = FleetLink(of: self, cluster, members: members, staleMilliseconds: stale)
         member = link?.current
         var settings = AgentCore.Settings(name: name, address: nil, identity: identity, ttlMilliseconds: ttl)
         settings.metadata = surroundings.metadata
         settings.build = surroundings.isComplete ? "simulated" : nil
+        settings.isIDGiven = surroundings.isIDGiven
+        settings.members = surroundings.members?.map { "http://\(FleetCluster.name(at: $0)):1" } ?? []
         core = AgentCore(settings, seed: cluster.random.next())
         if surroundings.isComplete {
             if let memory { core?.step(.recalled(try AgentMemory(decoding: memory)), now: cluster.now) }
-            core?.step(.besideMember(false), now: cluster.now)
+            core?.step(.besideMember(surroundings.isBesideMember), now: cluster.now)
         }
-        try step(tokens, .files(surroundings.files()))
+        try step(tokens, certificate, .files(surroundings.files()))
         watch()
     }
 
@@ -83,6 +92,10 @@ class FleetHost {
         surroundings = nil
         process += 1
     }
+
+    func loseMemory() { memory = nil }
+
+    var hasExpiredCertificate: Bool { surroundings?.certificateEnd().map { $0 <= cluster.wallMilliseconds } ?? false }
 
     func reload() throws { try step(.files(surroundings?.files() ?? [])) }
 
@@ -105,6 +118,8 @@ class FleetHost {
 
     private var tokens: AgentInput { .tokens(own: surroundings?.tokens().own, lent: surroundings?.tokens().lent) }
 
+    private var certificate: AgentInput { .certificate(expiresAt: surroundings?.certificateEnd()) }
+
     func step(_ inputs: AgentInput...) throws {
         let now = cluster.now
         for input in inputs { core?.step(input, now: now) }
@@ -113,7 +128,10 @@ class FleetHost {
         guard turns.count < 150 else { throw Violation("the agent of \(name) does not come to rest") }
         try surroundings.observe(effects)
         memory = effects.memory?.encoded ?? memory
-        if let members = effects.members { link?.follow(members) }
+        if let members = effects.members {
+            let fault = link?.follow(members)
+            if now < core?.standing.safeUntil ?? 0 { core?.step(.fault(.givenMembers, fault), now: now) }
+        }
         for call in effects.calls {
             link?.call(call.request, call.terms) { [self] in try step(.answered(call.id, $0)) }
         }
@@ -135,7 +153,7 @@ class FleetHost {
     private func watch() {
         let look = inProcess { [self] in
             if let known = core?.standing.header.address, core?.standing.datacenter != nil {
-                try step(.address(known, isLocal: known == address), tokens)
+                try step(.address(known, isLocal: known == address), tokens, certificate)
             }
             if cluster.now < core?.standing.safeUntil ?? 0 { link?.returnHome() }
             link?.findSurvivor()
@@ -179,6 +197,10 @@ class FleetHost {
                 guard let answer = try? result.get(), let standing = core?.standing else { return try finish(nil) }
                 try finish(answer.isStale ? passed.corrected(answer.response, by: standing) : answer.response)
             }
+            return
+        }
+        if let delivery = ReportDelivery(passed) {
+            link?.deliver(delivery, onward, passed.terms) { try finish(try? $0.get()) }
             return
         }
         link?.call(onward, passed.terms) { [self] answer in

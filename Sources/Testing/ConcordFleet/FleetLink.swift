@@ -17,16 +17,23 @@ final class FleetLink {
     /// The system's keep-alives end a connection whose other end has vanished.
     private static let connectionMilliseconds: UInt64 = 16_000
 
-    init(of machine: FleetHost, _ cluster: FleetCluster, staleMilliseconds: UInt64) {
+    init(of machine: FleetHost, _ cluster: FleetCluster, members: [Int], staleMilliseconds: UInt64) {
         self.machine = machine
         self.cluster = cluster
-        roster = MemberRoster(cluster.sites?.positions ?? cluster.positions, random: cluster.random.next())
+        roster = MemberRoster(members, random: cluster.random.next())
         cache = LookupCache(bytesMax: AgentLimits.cachedBytesMax, ageMaxMilliseconds: staleMilliseconds)
     }
 
     var current: Int { roster.current }
 
-    func follow(_ urls: [String]) { roster.follow(urls.map { FleetCluster.position(ofName: $0.dropFirst(7)) }) }
+    func mayReturnHome(before time: UInt64) -> Bool { roster.homeToTry(now: time) != nil }
+
+    /// - Returns: what is wrong with the members that the agent was given.
+    func follow(_ urls: [String]) -> String? {
+        let named = urls.map { FleetCluster.position(ofName: $0.dropFirst(7)) }
+        roster.follow(named)
+        return roster.faultOfConfigured(among: named)
+    }
 
     func call(_ request: MemberRequest, _ terms: OfferTerms, then finish: @escaping (AgentCall.Answer) throws -> Void) {
         proceed(MemberOffer(terms, to: roster), request, finish)
@@ -56,7 +63,8 @@ final class FleetLink {
     ) {
         var (isOver, answer) = (false, HTTPResponse?.none)
         let (source, began) = (machine.address, cluster.now)
-        if cluster.sites != nil, cluster.member(at: member, for: source) == nil {
+        let refusesAbsent = cluster.sites != nil || cluster.refusesAtFormerMembers
+        if refusesAbsent && cluster.member(at: member, for: source) == nil || machine.hasExpiredCertificate {
             return cluster.after(5, machine.inProcess { try finish(.failure(.unsent("refused"))) })
         }
         let look = machine.inProcess { [self] in
@@ -90,6 +98,23 @@ final class FleetLink {
         ask(home, request, while: { [self] in cluster.now < began + AgentLimits.homecomingMilliseconds }) { [self] in
             roster.noteHome(isReady: (try? $0.get()).map(answering.isReady) == true, now: began)
             try machine.noteMember()
+        }
+    }
+
+    func deliver(
+        _ delivery: ReportDelivery, after result: AgentCall.Answer? = nil, _ request: MemberRequest,
+        _ terms: OfferTerms,
+        then finish: @escaping (AgentCall.Answer) throws -> Void
+    ) {
+        guard let standing = machine.core?.standing else { return }
+        switch delivery.next(after: result, roster, &cache, standing, now: cluster.now) {
+        case .ask: call(request, terms) { [self] in deliver(delivery, after: $0, request, terms, then: finish) }
+        case .end(let answer, let input):
+            let end = machine.inProcess { [machine] in
+                if let input { try machine.step(input) }
+                try finish(answer)
+            }
+            cluster.after(0, end)
         }
     }
 

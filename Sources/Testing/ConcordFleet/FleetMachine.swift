@@ -13,6 +13,7 @@ import ConcordServiceFiles
 /// - `app` is registered by the program with a retry id, a check and `remove_after`.
 /// - `tag` is registered by the program through Consul's API, without a check.
 /// - `twin` is registered in the same way, with a check of the port of `web`.
+/// - `job` exists only at times, and has a check that the program reports.
 final class FleetMachine: FleetHost {
     var isWebHealthy = true { didSet { hasWebRun = hasWebRun || isWebHealthy } }
     /// Whether `web` has been healthy at any time since this boot.
@@ -20,6 +21,15 @@ final class FleetMachine: FleetHost {
     private(set) var isRunning = true
     /// Whether its agent is down for longer than the TTL.
     var isAgentMissed = false
+    /// Whether it is dead, but nobody can tell that from a partition.
+    var isPresumedAlive = false
+    /// The id of `job`, while that should be listed.
+    var healthyJob: String?
+    var isBesideMember = false
+    /// What it gets from every other machine, if a firewall or a partition lies between them.
+    var obstacle: ProbeResult?
+    /// What it has in place of the fleet's files, because it has missed their latest change.
+    var outdatedFiles: FleetFiles?
     /// The program's session, and whether the program still relies on it.
     var session: (lease: LeaseID, isTrusted: Bool)?
     /// The services that the program has registered.
@@ -32,10 +42,13 @@ final class FleetMachine: FleetHost {
         super.init(name, identity, address: address, on: fleet.cluster)
     }
 
+    var files: FleetFiles { outdatedFiles ?? fleet.files }
+
     /// What should be listed, if the machine has its name.
     var healthy: [FleetEntry] {
-        guard isRunning, !isPaused, !isAgentMissed else { return [] }
-        let others = [("plain", "p\(identity.boot)"), ("app", name), ("tag", "t\(identity.id)@\(name)")]
+        guard isRunning || isPresumedAlive, !isPaused, !isAgentMissed else { return [] }
+        var others = [("plain", "p\(identity.boot)"), ("app", name), ("tag", "t\(identity.id)@\(name)")]
+        if let healthyJob { others.append(("job", healthyJob)) }
         return (others + (isWebHealthy ? ofWeb : [])).map { FleetEntry(service: $0.0, id: $0.1, address: address) }
     }
 
@@ -46,17 +59,19 @@ final class FleetMachine: FleetHost {
 
     /// - Parameter isNoticed: whether the program registers again.
     func startAgent(isNoticed: Bool = true) throws {
-        let files: [JSON] = [
+        let services: [JSON] = [
             ["service": "web", "port": 80, "checks": [Self.check(port: 80)]],
             ["service": "plain", "id": "p\(identity.boot)", "port": 81],
         ]
-        var surroundings = Surroundings(tokens: { [unowned self] in (fleet.agentToken, nil) })
+        var surroundings = Surroundings(tokens: { [unowned self] in (files.tokens[.agent], files.tokens[.anonymous]) })
         surroundings.files = {
-            files.enumerated().map { SavedFile(path: "\($0).json", text: $1.description) }
+            services.enumerated().map { SavedFile(path: "\($0).json", text: $1.description) }
         }
         surroundings.run = { [unowned self] _, work in
             guard case .probe(let probe) = work else { throw Violation("\(name) runs a command that no file names") }
-            if probe.timeoutMilliseconds == HealthLimits.defaultTimeoutMilliseconds { return fleet.reach(probe) }
+            if probe.timeoutMilliseconds == HealthLimits.defaultTimeoutMilliseconds {
+                return obstacle ?? fleet.reach(probe)
+            }
             let isUp = (probe.port != 80 || isWebHealthy) && ["127.0.0.1", address].contains(probe.host)
             return .answered(isUp ? .passing : .failing, reason: "")
         }
@@ -64,13 +79,14 @@ final class FleetMachine: FleetHost {
             for notice in effects.notices { fleet.note("\(name) at \(address): \(notice)") }
         }
         surroundings.isComplete = true
+        surroundings.isBesideMember = isBesideMember
+        surroundings.isIDGiven = fleet.areIDsGiven
+        surroundings.members = files.members
+        surroundings.certificateEnd = { [unowned self] in files.certificateEnd }
         try launch(ttl: fleet.ttl, in: surroundings)
         isAgentMissed = false
-        guard isNoticed else { return }
         // Like many a program, this one registers again when it has lost its agent.
-        register("app")
-        register("tag")
-        register("twin")
+        if isNoticed { registerAll() }
     }
 
     override func killAgent() {
@@ -88,6 +104,8 @@ final class FleetMachine: FleetHost {
     private static func check(port: Int, host: String = "127.0.0.1") -> JSON {
         ["name": "up", "tcp": "\(host):\(port)", "interval": "1s", "timeout": "500ms", "fall": 2, "rise": 1]
     }
+
+    func registerAll() { for service in ["app", "tag", "twin"] { register(service) } }
 
     func register(_ service: String) {
         let (isConsul, source) = (service != "app", address)
@@ -123,7 +141,7 @@ final class FleetMachine: FleetHost {
         then finish: @escaping (ServiceResponse?) -> Void
     ) {
         serve(
-            request(line, body, isConsul: isConsul, as: .bearer(fleet.programToken), hasRetryID: hasRetryID),
+            request(line, body, isConsul: isConsul, as: .bearer(files.tokens[.program] ?? ""), hasRetryID: hasRetryID),
             then: finish)
     }
 }

@@ -43,6 +43,8 @@ package final class ScriptedMember {
 
     /// The inputs of the next turn.
     package var inputs: [ReplicaInput] = []
+    /// What its owner does within the next turn, as a server does when a timer has fired.
+    package var chore: ((Member) -> Void)? { didSet { if chore != nil { hasInput = true } } }
     /// Gives the member a turn, as an event on one of its sockets does.
     package var hasInput = true
     /// Whether its turns count as having read everything that has arrived.
@@ -155,6 +157,7 @@ package final class ScriptedMember {
             default: core.step(input)
             }
         }
+        chore.take()?(core)
         var intake = Member.Intake()
         intake.isPollCompleted = completesPolls
         core.endTurn(self, after: intake)

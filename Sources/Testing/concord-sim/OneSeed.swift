@@ -88,7 +88,7 @@ struct OneSeed {
 }
 
 extension SeedResult {
-    /// Runs a scenario, a fleet, days or takeovers.
+    /// Runs a scenario, a fleet, days, takeovers or years.
     /// - Returns: `nil` for a seed that has a `SimulationPlan`.
     static func runWithoutPlan(seed: UInt64, trace: ((String) -> Void)? = nil) -> SeedResult? {
         let stepsCount: Int
@@ -105,6 +105,10 @@ extension SeedResult {
         case .takeovers:
             let result = Takeovers.run(seed: seed, trace: trace)
             stepsCount = result.reached.count
+            problem = result.problem
+        case .years:
+            let result = Years.run(seed: seed, trace: trace)
+            stepsCount = result.events.count
             problem = result.problem
         default: return runScenario(seed: seed, trace: trace)
         }

@@ -29,6 +29,8 @@ package enum SeedKind: String, CaseIterable, Sendable {
     case days
     /// Clusters that are restored, beside their old members, agents and programs. It runs in `ConcordFleet`.
     case takeovers
+    /// A small fleet whose credentials end and whose members change, under the doctor's eyes. It runs in `ConcordFleet`.
+    case years
 
     package static let seedsCount: UInt64 = 1_000_000_000
 

@@ -138,6 +138,8 @@ extension MachineLife {
 
     /// The agent's member falls silent. A read goes to another, a write fails in time, and the machine stays.
     func loseMember() throws {
+        // Once the agent has gone home, no renewal finds out that its former member is silent.
+        for _ in 0..<100 where host.link?.mayReturnHome(before: cluster.now + ttl) == true { try cluster.pass(100) }
         guard
             let member = cluster.scripted.members.first(where: {
                 FleetCluster.position(ofName: $0.name) == host.link?.current

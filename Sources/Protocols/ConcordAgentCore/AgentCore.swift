@@ -51,6 +51,7 @@ package struct AgentCore {
             reconciler.reported.troubles(now: desk.now), uniquingKeysWith: max)
         standing.reportedChecks = reconciler.reported.names
         standing.files = reconciler.files.verdict
+        standing.faultsCount = desk.found.count + reconciler.files.faults.count
         return standing
     }
 
@@ -206,6 +207,7 @@ package struct AgentStanding: Sendable {
     var troubles: [ServiceInstanceKey: CheckStatus] = [:]
     var reportedChecks: [ReportedChecks.Name] = []
     package var files = FilesVerdict()
+    package var faultsCount = 0
 
     /// Whether the agent could pass the report on later.
     func knowsCheck(of report: CallerReport) -> Bool {

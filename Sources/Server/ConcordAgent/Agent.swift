@@ -149,6 +149,8 @@ package final class Agent: Sendable {
 
     // MARK: Callers
 
+    var isReady: Bool { loop.isAttached && !loop.standing.hasLeft }
+
     var anonymousToken: String? { tokens.withLock { $0.lent } }
 
     /// Members that know no agents would take the agent's certificate for its anonymous caller's.

@@ -30,7 +30,7 @@ final class AgentServer {
         self.events = events
         link = ClusterLink(agent.configuration.members, tls: agent.tls, agent.loop, events)
         ports = CallerPorts(events, log: agent.log)
-        requests = CallerRequests(of: agent, link, connectionsMax: ports.connectionsMax, events)
+        requests = CallerRequests(of: agent, link, ports, events)
     }
 
     func start() throws(SystemError) {

@@ -27,6 +27,12 @@ def condition(member: Member, name: str) -> Any:
     return next(one.get("agent") for one in member.get("/v1/machines")["machines"] if one["name"] == name)
 
 
+def metrics(machine: Machine, *names: str) -> list[float]:
+    lines = machine.ask("GET", f"{NATIVE}/metrics", caller=None).text.splitlines()
+    values = dict(line.rsplit(" ", 1) for line in lines)
+    return [float(values[f"concord_agent_{name}"]) for name in names]
+
+
 def absence(machine: Machine, member: Member) -> None:
     machine.serve(8000)
     body = {"lease": "none", "address": machine.host, "port": 8000, "remove_after": "2s",
@@ -66,6 +72,7 @@ def outage(machine: Machine, member: Member) -> None:
     tag = member.ask("GET", "/v1/services/well").headers["etag"]
     polls = [machine.ask("GET", url, None, "app", "-H", f"If-None-Match: {tag}").status for _ in range(3)]
     equal(polls[1:], [304, 304], "the answers to a poll")
+    equal(metrics(machine, "attached", "cut_off", "faults"), [1, 0, 0], "a healthy agent's metrics")
     with cut_off([machine]):
         equal([report("fail", "sick"), report("pass", "well")], [200, 200], "reports in an outage")
         equal(machine.ask("PUT", f"{timeless}/checks/up", {"status": "failing"}).status, 503, "a report without a TTL")
@@ -73,6 +80,8 @@ def outage(machine: Machine, member: Member) -> None:
         becomes(lambda: [verdict(name) for name in ("sick", "well", "hung")], [503, 200, 503], "the agent's verdicts")
         polled = machine.ask("GET", url, None, "app", "-H", f"If-None-Match: {tag}")
         check(polled.status == 200 and "concord-stale" in polled.headers, f"a poll in an outage gets {polled}")
+        becomes(lambda: metrics(machine, "attached", "cut_off"), [0, 1], "the metrics in an outage")
+        check(min(metrics(machine, "stale_answers_total", "connections")) > 0, "stale answers or callers are uncounted")
     becomes(Service(member, "well").listed, ["well@m0"], "the service that has gone on reporting")
     becomes(Service(member, "sick").statuses, {"sick@m0": "failing"}, "the service that has reported a failure")
     equal(Service(member, "hung").listed(), [], "the service that has let its TTL pass")
@@ -125,6 +134,7 @@ def refused_service(machine: Machine, member: Member) -> None:
     refusal = machine.ask("PUT", f"{CONSUL}/v1/agent/reload", caller="admin")
     check(refusal.status == 400 and "secret.json, line 1" in refusal.text, f"a reload gets {refusal}")
     until(lambda: "m0: m0.d/secret.json" in member.concord("machines", "list"), "the list shows the fault")
+    equal(metrics(machine, "faults"), [1], "the faults in the metrics")
     forbidden.unlink()
     equal(machine.ask("PUT", f"{CONSUL}/v1/agent/reload", caller="admin").status, 200, "a reload")
     becomes(lambda: condition(member, "m0")["faults"], [], "the faults")

@@ -12,7 +12,7 @@ internal import ConcordText
 
 /// Answers DNS queries with the lists that the members give to an anonymous caller of the agent.
 final class AgentDNS {
-    private let requests: CallerRequests
+    fileprivate let requests: CallerRequests
     private let agent: Agent
     private let events: AgentEvents
     private let socket: DatagramSocket
@@ -33,6 +33,7 @@ final class AgentDNS {
                 guard let query = DNSQuery(message, isStream: false) else { continue }
                 waitingCount += 1
                 answer(query, mayWait: waitingCount <= AgentLimits.datagramsMax) { [self] in
+                    requests.metrics.count($0)
                     socket.send($0.bytes, along: path)
                     waitingCount -= 1
                 }
@@ -109,7 +110,8 @@ final class DNSCaller: CallerSession {
             return false
         }
         connection.beginRequest()
-        dns.answer(query, mayWait: true) { [connection] response in
+        dns.answer(query, mayWait: true) { [connection, dns] response in
+            dns.requests.metrics.count(response)
             let bytes = response.bytes
             connection.send([UInt8(bytes.count >> 8), UInt8(bytes.count & 0xFF)] + bytes)
             connection.endRequest(keepAlive: true)

@@ -21,6 +21,8 @@ final class CallerPorts {
         self.log = log
     }
 
+    var connectionsCount: Int { connections.count }
+
     static func literal(_ address: HostAndPort) throws(SystemError) -> SocketAddress {
         guard let literal = SocketAddress.literal(address) else {
             throw SystemError(operation: "listen on \(address)", text: "this is not an IP address")

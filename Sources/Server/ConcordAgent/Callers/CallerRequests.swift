@@ -11,20 +11,23 @@ final class CallerRequests {
     let lookups: Lookups
     let uploads: Uploads
     let events: AgentEvents
-    private let link: ClusterLink
+    let link: ClusterLink
+    let ports: CallerPorts
+    var metrics = AgentMetrics()
     private let sharedWaits: SharedWaits
     private let waitsMax: Int
-    private var waitsCount = 0
+    private(set) var waitsCount = 0
     private var lentToken: String?
 
-    init(of agent: Agent, _ link: ClusterLink, connectionsMax: Int, _ events: AgentEvents) {
+    init(of agent: Agent, _ link: ClusterLink, _ ports: CallerPorts, _ events: AgentEvents) {
         self.agent = agent
         self.link = link
+        self.ports = ports
         self.events = events
         lookups = Lookups(link, staleMilliseconds: agent.configuration.staleMilliseconds, events)
         sharedWaits = SharedWaits(events)
         uploads = Uploads(events)
-        waitsMax = AgentLimits.waitsMax(among: connectionsMax)
+        waitsMax = AgentLimits.waitsMax(among: ports.connectionsMax)
     }
 
     /// Returns the token of anonymous callers. Answers are repeated only to the token that got them.
@@ -42,6 +45,7 @@ final class CallerRequests {
         if !isConsul, request.path.equals("/livez") || request.path.equals("/readyz") {
             return respond(.whole(health(passed, needsLease: request.path.equals("/readyz"))))
         }
+        if !isConsul, request.path.equals("/metrics") { return respond(.whole(metrics.response(of: self))) }
         let (mayWait, guardsLock, began) = (passed.mayWait, passed.guardsLock, events.now)
         guard !mayWait || waitsCount < waitsMax else { return respond(.whole(passed.response(to: .tooManyWaits))) }
         var onward = passed.onward(anonymousToken: anonymousToken())
@@ -77,9 +81,7 @@ final class CallerRequests {
 
     private func health(_ passed: PassedRequest, needsLease: Bool) -> ServiceResponse {
         let standing = agent.loop.standing
-        guard !needsLease || agent.loop.isAttached && !standing.hasLeft else {
-            return passed.response(to: .detached(agent))
-        }
+        guard !needsLease || agent.isReady else { return passed.response(to: .detached(agent)) }
         let address = standing.datacenter == nil ? "unknown" : standing.header.address
         return ServiceResponse(
             status: 200, headers: Array("Concord-Address: \(address)\r\n".utf8), body: Array("ok\n".utf8))

@@ -9,6 +9,7 @@ final class Lookups {
     private let link: ClusterLink
     private let events: AgentEvents
     private var cache: LookupCache
+    private(set) var staleCount: UInt64 = 0
 
     init(_ link: ClusterLink, staleMilliseconds: UInt64, _ events: AgentEvents) {
         self.link = link
@@ -40,7 +41,9 @@ final class Lookups {
             guard isWanted() else { return finish(.failure(.abandoned)) }
             events.after(AgentLimits.pollMilliseconds) { resume(nil) }
         case .ask(let request, let terms): link.call(request, terms, use: use, while: isWanted, then: resume)
-        case .end(let answer): finish(answer)
+        case .end(let answer):
+            if case .success((_, isStale: true)) = answer { staleCount += 1 }
+            finish(answer)
         }
     }
 

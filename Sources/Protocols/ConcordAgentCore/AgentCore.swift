@@ -78,6 +78,9 @@ package struct AgentCore {
             memory = kept
             reconciler.recall(kept, desk.settings)
             desk.effects.members = kept.members(for: desk.settings)
+        case .given(let members):
+            desk.settings.members = members
+            remember()
         case .fault(let fault, let text): desk.found[fault] = text
         case .certificate(let expiry): desk.certificateExpiry = expiry
         case .besideMember(let isBeside): witness.isBesideMember = isBeside
@@ -136,6 +139,8 @@ package enum AgentInput: Sendable {
     case reported(CallerReport, isDelivered: Bool)
     /// What an earlier run has kept. It comes before the first turn.
     case recalled(AgentMemory)
+    /// Takes the place of `Settings.members`.
+    case given([String])
     /// `nil` ends the fault.
     case fault(AgentFault, String?)
     /// When its certificate, or the last of the authorities that it trusts, expires, since 1970.
@@ -217,7 +222,7 @@ package struct AgentStanding: Sendable {
 
 /// What the parts of the core share during a turn.
 struct Desk {
-    let settings: AgentCore.Settings
+    var settings: AgentCore.Settings
     var now: UInt64 = 0
     var token: String?
     var lentToken: String?

@@ -105,6 +105,10 @@ package final class Agent: Sendable {
     }
 
     private func reload() -> [String] {
+        _ = tls?.refreshed()
+        do { if let members = try configuration.readMembers?() { orders.post(.give(members)) } } catch {
+            log.error("agent_members_unusable", [("reason", .text("\(error)"))])
+        }
         do throws(SystemError) { try readTokens() } catch {
             log.error("agent_token_unusable", [("reason", .text("\(error)"))])
         }

@@ -14,6 +14,8 @@ package struct AgentConfiguration: Sendable {
     package var metadata: [String: String] = [:]
     /// The members to ask first. They name the others.
     package var members: [MemberURL]
+    /// Reads `members` again, if they come from a file.
+    package var readMembers: (@Sendable () throws -> [MemberURL])?
     package var tls = TLSFiles()
     package var tokenFile: String?
     /// The token of DNS queries and of callers that send none.

@@ -20,6 +20,7 @@ def main() -> None:
     twin(machine, members)
     refused_service(machine, members[0])
     black_hole(members)
+    reloaded_members(members)
     new_members(members)
 
 
@@ -155,6 +156,25 @@ def black_hole(members: Sequence[Member]) -> None:
         machine.start()
     machine.stop()
     print("an agent attaches although the first address of its member's name drops packets")
+
+
+def reloaded_members(members: Sequence[Member]) -> None:
+    def give(text: str) -> None:
+        settings.write_text(f"CONCORD_AGENT_MEMBERS={text}\n")
+        machine.process.signal(signal.SIGHUP)
+
+    machine, settings = Machine("m3", 14, members), Path("m3.env")
+    machine.flags[:2] = ["--config", str(settings)]
+    settings.write_text(f"CONCORD_AGENT_MEMBERS={urls(members[:1])}\n")
+    machine.start()
+    give(urls(members[:1]).replace("https", "http"))
+    until(lambda: machine.events("agent_members_unusable"), "the agent refuses to leave TLS")
+    nobody = f"https://{members[0].host}:1"
+    give(nobody)
+    becomes(lambda: (condition(members[0], "m3") or {}).get("members"), [nobody], "the agent's given members")
+    equal(machine.ask("GET", f"{NATIVE}/v1/machines").status, 200, "a read through the members that it knew")
+    machine.stop()
+    print("SIGHUP gives an agent other members, and a wrong list does not cut it off")
 
 
 def new_members(members: Sequence[Member]) -> None:

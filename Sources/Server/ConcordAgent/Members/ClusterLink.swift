@@ -9,6 +9,8 @@ enum LinkOrder: Sendable {
     case call(AgentCall)
     /// The members that the cluster has named.
     case follow([MemberURL])
+    /// The members that the agent's settings now name.
+    case give([MemberURL])
     /// Connections from an address that the machine has lost would only time out.
     case dropConnections
 }
@@ -44,7 +46,8 @@ final class ClusterLink {
     }
 
     private(set) var roster: MemberRoster<MemberURL>
-    private let configured: [MemberURL]
+    private var configured: [MemberURL]
+    private var named: [MemberURL] = []
     private let loop: AgentLoop
     private let events: AgentEvents
     private let wires: MemberWires
@@ -70,12 +73,19 @@ final class ClusterLink {
         case .call(let own):
             call(own.request, own.terms, use: .alone) { [self] in announce([.answered(own.id, $0)]) }
         case .follow(let named):
+            self.named = named
             // Tokens never leave TLS, so an agent that was given only https URLs takes no others.
             let usable = named.filter { url in configured.contains { $0.usesTLS == url.usesTLS } }
             roster.follow(usable)
             (configured + usable).forEach(wires.prepare)
             locate(named)
             if loop.isAttached { loop.post(.fault(.givenMembers, roster.faultOfConfigured(among: named))) }
+        case .give(let members):
+            guard exchange(&configured, with: members) != members else { return }
+            roster = MemberRoster(members, random: SystemRandom.uint64())
+            loop.post(.given(members.map(\.description)))
+            // The members that it knows stay, in case none of the given ones answers.
+            if !named.isEmpty { carryOut(.follow(named)) }
         case .dropConnections: wires.drop { _ in true }
         }
     }

@@ -27,6 +27,9 @@ extension ServerFlags {
     private static let agentMembers = OptionalFlag(
         "members", environment: "CONCORD_AGENT_MEMBERS", joinURLs,
         help: "client URLs of one or more members; the agent learns of the others")
+    private static let agentEnvironmentFile = OptionalFlag(
+        "environment-file", environment: "CONCORD_AGENT_ENVIRONMENT_FILE", .path(),
+        help: "the file from which systemd takes the variables; SIGHUP reads the members from it, as from --config")
     private static let agentName = OptionalFlag(
         "name", environment: "CONCORD_AGENT_NAME", machineNames,
         help: "this machine's name, unique in the cluster; by default its host name")
@@ -99,10 +102,10 @@ extension ServerFlags {
         discussion: """
             The agent holds one lease for the machine. When that ends, the services that were registered through the \
             agent are unlisted, and Consul's sessions on the machine end. A restart within --ttl \
-            changes nothing. SIGHUP reads the service files again, and SIGUSR1 makes the machine leave.
+            changes nothing. SIGHUP reads the service files and the members again, and SIGUSR1 makes the machine leave.
             """,
         flags: [
-            configurationFile, agentCheckOnly,
+            configurationFile, agentEnvironmentFile, agentCheckOnly,
             agentMembers, agentName, agentID, agentAddress, agentMetadata, agentToken, anonymousToken,
             agentAuthorities, agentCertificate, agentKey,
             agentServices, agentState, agentListen, agentConsulListen, agentDNSListen, agentDomain, allowRemote,
@@ -130,6 +133,11 @@ extension ServerFlags {
             name != "localhost"
         else { throw refusal("--name is missing: the host's name cannot tell this machine from others") }
         var configuration = AgentConfiguration(name: name, members: members, zone: arguments[agentDomain])
+        if let file = arguments[configurationFile] ?? arguments[agentEnvironmentFile], !Descriptor.isSpecialFile(file),
+            (try? self.members(inFile: file, replacing: members)) == members
+        {
+            configuration.readMembers = { try self.members(inFile: file, replacing: members) }
+        }
         configuration.id = arguments[agentID]
         configuration.address = arguments[agentAddress]
         if let address = configuration.address, address.allSatisfy("0.:".contains) {
@@ -178,5 +186,23 @@ extension ServerFlags {
                 "\(own) is both a member and --listen: on a member's machine, give --listen another port, or off")
         }
         return configuration
+    }
+
+    private static func members(inFile path: String, replacing first: [MemberURL]) throws(SystemError) -> [MemberURL] {
+        func failure(_ text: String) -> SystemError {
+            SystemError(operation: "read the members in \(path)", text: text)
+        }
+        let file: EnvironmentFile
+        do throws(UsageError) {
+            file = try settings(inFile: path, isForSystemd: false) { UsageError(command: "", .rule($0)) }
+        } catch {
+            throw failure(error.message)
+        }
+        let members = file.variables["CONCORD_AGENT_MEMBERS"].flatMap(joinURLs.parse)?.compactMap { MemberURL("\($0)") }
+        guard let members, !members.isEmpty else { throw failure("CONCORD_AGENT_MEMBERS is not a list of URLs") }
+        guard Set(members.map(\.usesTLS)) == Set(first.map(\.usesTLS)) else {
+            throw failure("a change between http and https needs a restart")
+        }
+        return members
     }
 }

@@ -54,6 +54,49 @@ import Testing
         #expect(cluster.installed("agent.token", on: "web1") == Self.token("web1", "3"))
     }
 
+    @Test func `no agent gets a token that the cluster refuses`() throws {
+        var cluster = try fleet()
+        cluster.facts.objections[.tokenDefect(file: "agent.token")] = "it was revoked"
+        #expect(cluster.refusal(.agent(["web1"])).hasPrefix("the cluster refuses agent.token"))
+        cluster.change("web1") { $0.files["agent.token"] = Array(Self.token("web1", "3").utf8) }
+        #expect(cluster.refusal(.agent(["web1"])).isEmpty)
+    }
+
+    @Test func `the last member that an agent was given is not removed`() throws {
+        var cluster = try fleet()
+        cluster.facts.agents = ["web1": ["gone", "c"], "web2": ["b", "c"], "web3": ["proxy"]]
+        #expect(cluster.refusal(.remove("c")).hasPrefix("c stays, because the agents of web1 were given"))
+        #expect(cluster.refusal(.remove("b")).isEmpty)
+    }
+
+    @Test func `the authorities are replaced in order, on members and agents, and a step can be repeated`() throws {
+        func step(_ step: AuthorityStep, _ agents: [String] = ["web1"], isForced: Bool = false) -> DeployStage {
+            .authorities(step, agents: agents, isForced: isForced)
+        }
+        var cluster = try fleet()
+        cluster["pki/peer-ca.crt"] = Rehearsal.authorities("old")
+        cluster.facts.agents = ["web1": []]
+        try cluster.run(.agent(["web1"]))
+        #expect(cluster.refusal(step(.switch)).hasPrefix("there are no new authorities"))
+        try cluster.run(step(.add, []))
+        #expect(cluster.refusal(step(.switch, [])).hasPrefix("the agents of web1 might not trust"))
+        #expect(cluster.refusal(step(.switch, [], isForced: true)).isEmpty)
+        #expect(cluster.refusal(step(.switch)).hasPrefix("web1 does not trust"))
+        #expect(cluster.refusal(step(.drop)).hasPrefix("a still uses the old"))
+        let (both, switched) = (Rehearsal.authorities("old", "new"), Rehearsal.authorities("new", "old"))
+        let order: [(AuthorityStep, String)] = [
+            (.add, both), (.add, both), (.switch, switched), (.add, switched), (.switch, switched),
+            (.drop, Rehearsal.authorities("new")),
+        ]
+        for (next, trusted) in order {
+            try cluster.run(step(next))
+            #expect(cluster.installed("ca.crt", on: "web1") == trusted)
+            #expect(cluster.installed("tls/peer-ca.crt", on: "c") == trusted)
+            #expect((cluster["pki/ca.key"] == "new key") == (trusted != both))
+        }
+        #expect(!cluster.facts.directory.files.keys.contains { $0.hasPrefix("pki/next/") })
+    }
+
     @Test func `no machine is touched if one is another cluster's, has no token, or is no name`() throws {
         var cluster = try fleet()
         #expect(cluster.refusal(.agent(["a", "-oProxyCommand=x"])).contains("is not the name of a machine"))

@@ -8,7 +8,7 @@ import Testing
         .disk("/dev/x", ["a"]), .add("e=10.0.0.5", isObserver: false), .replace("a=10.0.0.1"), .remove("a"),
         .move(["a=10.0.1.1"]),
         .clear("a", discards: true), .clearAll(discards: true), .restore("a", backup: nil, flags: []), .renew([]),
-        .newSecret, .agent(["web1"]),
+        .newSecret, .agent(["web1"]), .authorities(.add, agents: [], isForced: true),
         .backUp("a", target: "/mnt", recipient: nil),
     ]
 

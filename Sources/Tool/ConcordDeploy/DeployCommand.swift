@@ -7,6 +7,10 @@ package enum DeployCommand {
     private static let founders = RepeatedArgument("NAME=ADDRESS", isRequired: true, help: "The first members.")
     private static let moves = RepeatedArgument("NAME=ADDRESS", isRequired: true, help: "The new addresses.")
     private static let machines = RepeatedArgument("MACHINE", isRequired: true, help: "The names for ssh.")
+    private static let agents = RepeatedArgument("MACHINE", isRequired: false, help: "The machines with agents.")
+    private static let step = Argument(
+        "STEP", ValueParser(placeholder: "STEP", expectation: "add, switch or drop") { AuthorityStep(rawValue: $0) },
+        help: "First add, then switch, then drop.")
     private static let entry = Argument("NAME=ADDRESS", .text, help: "The member's name and IP address.")
     private static let assignments = RepeatedArgument(
         "VARIABLE=VALUE", isRequired: true, help: "An empty value removes the variable.")
@@ -17,6 +21,7 @@ package enum DeployCommand {
     private static let recipient = OptionalArgument("RECIPIENT", .text, help: "The public key of age to encrypt for.")
 
     private static let force = Switch("force", help: "Install files that would be refused.")
+    private static let forceSwitch = Switch("force", help: "Switch although some agents are not named.")
     private static let observer = Switch("observer", help: "Let it join without a vote.")
     private static let discard = Switch("discard", help: "Delete the data.")
     private static let all = Switch("all", help: "Stop the whole cluster, and clear every member.")
@@ -85,13 +90,17 @@ package enum DeployCommand {
             .init(
                 "renew", summary: "Issues the certificates anew, for the same hosts, and installs the members'.",
                 arguments: [names]),
+            .init(
+                "authorities", summary: "Takes one of the three steps that replace the authorities.",
+                arguments: [step, agents], flags: [forceSwitch]),
             .init("new-secret", summary: "Changes the cluster secret, with two rounds of restarts."),
             .init(
                 "back-up", summary: "Has a member copy a backup to a share every night.",
                 arguments: [name, target, recipient]),
             .init("monitor", summary: "Writes prometheus.yml, and a token that may read the metrics."),
             .init(
-                "agent", summary: "Installs or upgrades the agents of machines, with agent.env and their tokens.",
+                "agent",
+                summary: "Installs, upgrades or updates the agents of machines, with agent.env and their tokens.",
                 arguments: [machines]),
         ])
 
@@ -143,6 +152,7 @@ package enum DeployCommand {
             if let choice = parsed[oldTokens] { flags += ["--old-tokens", choice] }
             return .restore(parsed[name], backup: parsed[backup], flags: flags)
         case "renew": return .renew(parsed[names])
+        case "authorities": return .authorities(parsed[step], agents: parsed[agents], isForced: parsed[forceSwitch])
         case "new-secret": return .newSecret
         case "back-up": return .backUp(parsed[name], target: parsed[target], recipient: parsed[recipient])
         case "monitor": return .monitor

@@ -13,6 +13,8 @@ package enum DeployLimits {
     static let fileBytesMax = 1 << 20
     /// A machine that is out of reach for this many changes is taken for one of another copy of the directory.
     static let versionsMax = 5000
+    /// A refusal names this many machines of a fleet.
+    static let namedMachinesMax = 10
 
     /// A member that the leader has not heard from for this long has missed 40 heartbeats at the default interval.
     static let silentMilliseconds: UInt64 = 2000

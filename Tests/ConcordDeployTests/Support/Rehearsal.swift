@@ -22,6 +22,8 @@ struct Rehearsal {
             facts.truths[.isReady(url: member.name)] = true
             facts.objections[.objectionToStop(member.name)] = ""
         }
+        facts.agents = [:]
+        for file in ["agent.token", "anonymous.token"] { facts.objections[.tokenDefect(file: file)] = "" }
         try run(.recordClusterID)
         try run(.install([], isForced: false))
     }
@@ -94,11 +96,17 @@ struct Rehearsal {
         case .delete(let file): self[file] = nil
         case .createSecret(let file): self[file] = "secret after \(self[file] ?? "none")"
         case .createToken(let id, _, _, _): self["\(id).token"] = "token of \(id)"
-        case .createAuthorities: self["pki/ca.key"] = "key of the authority"
+        case .createAuthorities("pki"): self["pki/ca.key"] = "key of the authority"
+        case .createAuthorities(let path):
+            for stem in ["ca", "peer-ca"] {
+                self["\(path)/\(stem).key"] = "new key"
+                self["\(path)/\(stem).crt"] = Self.authorities("new")
+            }
         case .issueCertificates(let name, let hosts):
             facts.certificateHosts[name] = hosts
             self["pki/members/\(name)/server.key"] = "key of \(name) for \(hosts)"
-            self["pki/members/\(name)/peer-ca.crt"] = Self.authorities("old")
+            self["pki/members/\(name)/peer-ca.crt"] = self["pki/peer-ca.crt"] ?? Self.authorities("old")
+            if self["pki/peer-ca.crt"] != nil { self["pki/members/\(name)/ca.crt"] = self["pki/ca.crt"] }
         case .run(let command, let name, _), .attempt(let command, let name, _):
             change(name) { machine in
                 machine.files.merge(command.files) { $1 }

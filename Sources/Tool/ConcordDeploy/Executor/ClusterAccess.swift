@@ -32,6 +32,15 @@ final class ClusterAccess: Sendable {
         return (try? await client.status(of: endpoint))?.isReady == true
     }
 
+    func agents() async throws -> [String: [String]] {
+        let reply = try await client.send(TransportRequest(method: "GET", target: "/v1/machines"))
+        guard let list = JSONDocument.decodeReply(MachineListDocument.self, from: reply.body) else {
+            throw DeployFailure("the cluster's list of machines cannot be read")
+        }
+        let alive = list.machines.filter { $0.status == "alive" && $0.departure == nil }
+        return Dictionary(alive.map { ($0.name, $0.agent?.members ?? []) }) { $1 }
+    }
+
     // MARK: Members
 
     func setPriority(_ priority: Int, id: String) async throws(ConcordError) {
@@ -80,6 +89,16 @@ final class ClusterAccess: Sendable {
             if page.tokens.contains(where: { $0.id == id }) { return true }
             guard let next = page.next else { return false }
             path = "tokens?next=" + URLComponent.encoded(next)
+        }
+    }
+
+    /// - Returns: why the cluster refuses the caller's token. One that does not answer refuses nothing.
+    func refusal() async -> String? {
+        do throws(ConcordError) {
+            _ = try await client.accessRequest(IdentityDocument.self, "GET", "whoami")
+            return nil
+        } catch {
+            return error.code == .unauthenticated ? error.detail : nil
         }
     }
 

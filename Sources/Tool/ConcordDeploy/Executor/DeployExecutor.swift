@@ -107,6 +107,10 @@ struct DeployExecutor {
             }
         case .isReady(let url): facts.truths[question] = try value(await withCluster { await $0.isReady(url: url) })
         case .hasToken(let id): facts.truths[question] = try value(await withCluster { try await $0.hasToken(id) })
+        case .agents: facts.agents = try value(await withCluster { try await $0.agents() })
+        case .tokenDefect(let file):
+            let access = try? ClusterAccess(try clientVariables().merging(["CONCORD_TOKEN_FILE": file]) { $1 })
+            facts.objections[question] = await access?.refusal() ?? ""
         case .objectionToStop(let name):
             facts.objections[question] = try objection("concord", ["doctor", "--stop", name], try clientVariables())
         case .certificateDefect(let file, let address):
@@ -169,7 +173,7 @@ struct DeployExecutor {
         case .delete(let file): try value(Result { try Directory(".").remove(file) })
         case .createSecret(let file):
             try workstation.write(file, Array(TokenText.secret(of: SystemRandom.bytes(count: 32)).utf8))
-        case .createAuthorities: try value(Result { try CertificateDirectory("pki").createAuthorities() })
+        case .createAuthorities(let path): try value(Result { try CertificateDirectory(path).createAuthorities() })
         case .issueCertificates(let name, let hosts):
             try value(Result { try CertificateDirectory("pki").issueMember(name, hosts: hosts, days: days) })
         case .issueClientCertificate(let name):

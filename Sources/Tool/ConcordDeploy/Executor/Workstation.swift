@@ -53,7 +53,7 @@ struct Workstation: Sendable {
                 let folder = "pki/members/\(name.dropLast(".env".count))"
                 paths += try list(folder).map { "\(folder)/\($0)" }
             }
-            paths += try list("pki").map { "pki/\($0)" }
+            for folder in ["pki", "pki/next"] { paths += try list(folder).map { "\(folder)/\($0)" } }
             for client in try list("pki/clients") {
                 paths += ((try? list("pki/clients/\(client)")) ?? []).map { "pki/clients/\(client)/\($0)" }
             }

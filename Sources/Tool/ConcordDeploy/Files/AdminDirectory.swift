@@ -22,8 +22,9 @@ package struct AdminDirectory: Sendable {
 
     /// Whether a plan needs more of the file than its name.
     static func isRead(_ file: String) -> Bool {
-        let known = sharedFiles + ["admin.token", "join.token", "backup.machine", "installed", "pki/ca.crt"]
-        return known.contains(file) || file.hasPrefix("pki/members/") || isEdited(file)
+        let known = ["admin.token", "join.token", "backup.machine", "installed", "pki/ca.crt", "pki/peer-ca.crt"]
+        return (sharedFiles + known).contains(file) || ["pki/members/", "pki/next/"].contains(where: file.hasPrefix)
+            || isEdited(file)
     }
 
     /// Whether people edit the file. It is held as UTF-8, however it was saved.

@@ -9,8 +9,11 @@ package enum DeployQuestion: Hashable, Sendable {
     case clearedLog(String)
     case cluster
     case isReady(url: String)
+    case agents
     case objectionToStop(String)
     case hasToken(String)
+    /// Whether the cluster refuses the token in this file of the directory.
+    case tokenDefect(file: String)
     case certificateDefect(file: String, address: String?)
     /// The hosts in a member's certificate in the directory.
     case certificateHosts(String)
@@ -26,6 +29,8 @@ package struct DeployFacts: Sendable {
     package var directory: AdminDirectory
     package var machines: [String: MachineAnswer] = [:]
     package var cluster: ClusterAnswer?
+    /// The machines that are alive, with the members that each one's agent was given.
+    package var agents: [String: [String]]?
     /// The answers to `hasData`, `isReady`, `hasToken` and `isAuthority`.
     package var truths: [DeployQuestion: Bool] = [:]
     /// The answers to `objectionToStop` and the questions for defects. An empty one means that all is well.

@@ -21,7 +21,7 @@ extension DeployPlan {
             steps.append(.say("wrote agent.env"))
         }
         for name in machines {
-            guard AdminDirectory.isMemberName(name) else { throw .refused("'\(name)' is not the name of a machine") }
+            try requireMachineName(name)
             let machine = try machine(name)
             let (settings, files) = try agentFiles(for: name, machine)
             // A member's package changes only by `upgrade`, which first caps the feature level.
@@ -58,6 +58,10 @@ extension DeployPlan {
             let (own, shared) = (machine.files[file], directory.files[file])
             let isOwn = Self.tokenID(in: own).map { $0 != Self.tokenID(in: shared) } ?? false
             files[file] = isOwn ? own : shared
+            // A running agent would take the file at once, and be locked out.
+            if !isOwn, shared != nil, let defect = try objection(.tokenDefect(file: file)) {
+                throw .refused("the cluster refuses \(file), so no agent gets it: \(defect)")
+            }
         }
         guard files["agent.token"] != nil else { throw .refused("agent.token is missing: see guides/agent.md") }
 
@@ -87,6 +91,25 @@ extension DeployPlan {
 
     private static func tokenID(in file: [UInt8]?) -> Substring? {
         file.flatMap(TokenText.token(inFile:))?.dropLast(2 * TokenText.secretBytes)
+    }
+
+    /// An agent reads the members only now and then, so it may not know yet of those that have just joined.
+    func requireNoAgent(dependingOn leaving: ClusterFacts.Member, in cluster: ClusterFacts) throws(DeployStop) {
+        guard let url = leaving.url, cluster.featureLevel >= DeployLimits.featureLevelFloor else { return }
+        let staying = cluster.members.filter { $0.id != leaving.id }.compactMap(\.url)
+        let stranded = try known(facts.agents, .agents).filter {
+            $0.value.contains(url) && !$0.value.contains(where: staying.contains)
+        }
+        guard !stranded.isEmpty else { return }
+        throw .refused(
+            "\(leaving.name) stays, because the agents of \(Self.abridged(stranded.keys)) were given no other present "
+                + "member. Run 'concord-deploy agent' for them first")
+    }
+
+    static func abridged(_ machines: some Collection<String>) -> String {
+        let rest = machines.count - DeployLimits.namedMachinesMax
+        return machines.sorted().prefix(DeployLimits.namedMachinesMax).joined(separator: " ")
+            + (rest > 0 ? " and \(rest) more" : "")
     }
 
     /// A list that its owner has changed, such as to one name for all members, stays.

@@ -72,7 +72,10 @@ extension DeployPlan {
 
     mutating func remove(_ name: String) throws(DeployStop) {
         let cluster = try cluster { .refused("the cluster does not answer, so \(name) stays: \($0)") }
-        if let member = try onlyMember(name, in: cluster) { steps.append(.removeMember(name: name, id: member.id)) }
+        if let member = try onlyMember(name, in: cluster) {
+            try requireNoAgent(dependingOn: member, in: cluster)
+            steps.append(.removeMember(name: name, id: member.id))
+        }
         configure(name, ["CONCORD_REPLACE": nil])
         steps.append(.next(.retire(name)))
     }

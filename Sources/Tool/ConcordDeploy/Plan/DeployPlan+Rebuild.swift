@@ -18,7 +18,7 @@ extension DeployPlan {
         var sources: [Source] = []
         var agent: MachineFacts?
         for name in named {
-            guard AdminDirectory.isMemberName(name) else { throw .refused("'\(name)' is not the name of a machine") }
+            try requireMachineName(name)
             let machine = try machine(name)
             let source = try source(name)
             if let source { sources.append(source) }

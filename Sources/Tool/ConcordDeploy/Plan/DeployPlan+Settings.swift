@@ -14,7 +14,7 @@ extension DeployPlan {
         guard members.isEmpty || hasAuthorities && directory.hasContents("cluster.secret") else {
             throw .refused("cluster.secret or pki is missing: bring back your copy")
         }
-        if !hasAuthorities { steps.append(.createAuthorities) }
+        if !hasAuthorities { steps.append(.createAuthorities("pki")) }
         if !directory.hasContents("cluster.secret") { steps.append(.createSecret("cluster.secret")) }
         for founder in founders { try found(founder, cluster: list) }
         if directory.files["admin.env"] == nil { try writeAdminSettings() }

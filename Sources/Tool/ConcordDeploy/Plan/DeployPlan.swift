@@ -48,6 +48,8 @@ package struct DeployPlan {
         case .restore(let name, let backup, let flags):
             try restore(try chosen(name), backup: backup, flags: flags)
         case .renew(let names): try renew(names)
+        case .authorities(let step, let agents, let isForced):
+            try replaceAuthorities(step, agents: agents, isForced: isForced)
         case .newSecret: try changeSecret()
         case .backUp(let name, let target, let recipient):
             try backUp(try chosen(name), target: target, recipient: recipient)
@@ -92,6 +94,10 @@ package struct DeployPlan {
     func chosen(_ given: [String]) throws(DeployStop) -> [String] {
         for name in given { _ = try chosen(name) }
         return given.isEmpty ? names : given
+    }
+
+    func requireMachineName(_ name: String) throws(DeployStop) {
+        guard AdminDirectory.isMemberName(name) else { throw .refused("'\(name)' is not the name of a machine") }
     }
 
     mutating func write(_ file: String, _ bytes: [UInt8]) {

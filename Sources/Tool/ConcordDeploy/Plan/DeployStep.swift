@@ -18,6 +18,7 @@ package enum DeployStage: Equatable, Sendable {
     /// Without a backup, the member's cleared data is restored. The flags are for `concordd restore`.
     case restore(String, backup: String?, flags: [String])
     case renew([String])
+    case authorities(AuthorityStep, agents: [String], isForced: Bool)
     case newSecret
     case backUp(String, target: String, recipient: String?)
     case monitor
@@ -45,8 +46,7 @@ package enum DeployStage: Equatable, Sendable {
         switch self {
         case .install(_, let isForced): !isForced
         case .start, .restart, .upgrade, .disk, .add, .replace, .move, .remove, .clear, .clearAll, .restore, .renew,
-            .newSecret,
-            .backUp, .agent:
+            .authorities, .newSecret, .backUp, .agent:
             true
         case .initialize, .rebuild, .completeRebuild, .set, .monitor, .installFiles, .recordClusterID, .join,
             .awaitReady, .finishStart,
@@ -68,7 +68,7 @@ package enum DeployStep: Equatable, Sendable {
     case write(String, [UInt8])
     case delete(String)
     case createSecret(String)
-    case createAuthorities
+    case createAuthorities(String)
     case issueCertificates(String, hosts: [String])
     case issueClientCertificate(String)
 

@@ -132,3 +132,23 @@ tests:
           - {labels: '{alertname="ConcordAppliesNothing",instance="a"}', value: 1}
           - {labels: '{alertname="ConcordPeerStalled",instance="b",peer="hung"}', value: 1}
           - {labels: '{alertname="ConcordPeerSilent",instance="b",peer="dead"}', value: 1}
+  # These fire at once, and not a second time as ConcordFinding.
+  - interval: 1m
+    input_series:
+      - {series: 'concord_findings{job="c",instance="a",id="backup_failed",severity="warning"}', values: _ 1x20}
+      - {series: 'concord_findings{job="c",instance="b",id="backup_failed",severity="warning"}', values: _ 1x20}
+      - {series: 'concord_findings{job="d",instance="a",id="backup_overdue",severity="warning"}', values: _ 1x20}
+      - {series: 'concord_findings{job="c",instance="b",id="token_refused",severity="warning"}', values: _ 1x20}
+      - {series: 'concord_findings{job="d",instance="a",id="token_refused",severity="notice"}', values: _ 1x20}
+      - {series: 'concord_findings{job="c",instance="b",id="old_secret_used",severity="warning"}', values: _ 1x20}
+    promql_expr_test:
+      - expr: count by (alertname, job, id) (ALERTS{alertstate="firing"})
+        eval_time: 1m
+        exp_samples:
+          - {labels: '{alertname="ConcordBackupFailed",job="c",id="backup_failed"}', value: 1}
+          - {labels: '{alertname="ConcordBackupFailed",job="d",id="backup_overdue"}', value: 1}
+          - {labels: '{alertname="ConcordTokenRefused",job="c"}', value: 1}
+      - expr: count by (id) (ALERTS{alertname="ConcordFinding"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{id="old_secret_used"}', value: 1}

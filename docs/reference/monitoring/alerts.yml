@@ -79,7 +79,7 @@ groups:
           runbook_url: file:///usr/share/doc/concord/reference/capacity.md#change-the-clusters-limits
       # The findings that this leaves out have alerts of their own, or last as long as an upgrade or a resize.
       - alert: ConcordFinding
-        expr: max by (job, id) (concord_findings{id!~"no_leader|states_divided|member_(down|stuck|diverged)|disk_(full|slow)|(state|table)_full|certificate_expires|machines_silent|schedule_(failed|late|conflict)|mixed_versions|membership_changing",severity!="notice"})
+        expr: max by (job, id) (concord_findings{id!~"no_leader|states_divided|member_(down|stuck|diverged)|disk_(full|slow)|(state|table)_full|certificate_expires|machines_silent|backup_(failed|overdue)|token_refused|schedule_(failed|late|conflict)|mixed_versions|membership_changing",severity!="notice"})
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -173,6 +173,18 @@ groups:
         annotations:
           summary: "The {{ $labels.port }} certificate of {{ $labels.instance }} expires within two weeks. Rotate it."
           runbook_url: file:///usr/share/doc/concord/guides/runbooks/rotate.md#renew-the-certificates
+      - alert: ConcordBackupFailed
+        expr: max by (job, id) (concord_findings{id=~"backup_(failed|overdue)"})
+        labels: {severity: warning}
+        annotations:
+          summary: "The nightly backup of {{ $labels.job }} has failed or is overdue. Run concord doctor."
+          runbook_url: file:///usr/share/doc/concord/guides/runbooks/back-up.md#back-up-every-night
+      - alert: ConcordTokenRefused
+        expr: max by (job) (concord_findings{id="token_refused",severity!="notice"})
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} refuses the token of an agent or a program. Run concord doctor to see which."
+          runbook_url: file:///usr/share/doc/concord/guides/runbooks/rotate.md#rotate-an-access-token
       - alert: ConcordServiceInPanic
         expr: max by (job) (concord_services_in_panic) > 0
         for: 1m

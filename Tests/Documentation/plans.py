@@ -117,7 +117,48 @@ RESTORES = alternatives({
     }, before="concord -e https://10.0.0.1:7400 get /greeting && lose_disk b && lose_disk c"),
 })
 
-DEPLOYMENT = RESTORES | {
+AGENT = "docs/guides/agent.md"
+RESIZE = "docs/guides/runbooks/resize.md"
+ROTATE = "docs/guides/runbooks/rotate.md"
+DEPLOYED = ("docs/guides/deploy.md",)
+
+AGENTS = Plan({"service list": REPEATED, "dig": REPEATED}, follows=DEPLOYED, before="""
+    machine web1 10.0.1.7; machine web2 10.0.1.8; machine web3 10.0.1.9
+    ssh web1 python3 -m http.server -b 127.0.0.1 8080 >web.log 2>&1 &
+    await 'ssh web1 curl -f 127.0.0.1:8080'""")
+
+# Plans that only lead to others.
+PRELUDES = {
+    f"{AGENT}@running": replace(
+        AGENTS, rules=AGENTS.rules | {key: SKIPPED for key in ("systemctl stop", "web --all", "machines leave")},
+        after="agent_processes >~/agent-processes"),
+}
+
+
+def with_agents(plan):
+    """Whatever the page does, the three agents are not restarted, and end up well."""
+    return replace(plan, follows=(f"{AGENT}@running",), after=f"{plan.after}; agents_have_carried_on")
+
+
+RESIZES = alternatives({
+    RESIZE: runbook({
+        "install d &&": Rule(before="machine d 10.0.0.4"),
+        "member list": MEMBERS,
+        "remove d": NUMBERS,
+        "move c=": Rule(before="renumber c 10.0.0.9"),
+        # Of the members that move, b has joined.
+        "move a=": Rule(before="""ssh b systemctl stop concord && await 'concord member list | grep silent' &&
+            concord-deploy replace b=10.0.0.2 && concord-deploy start b && grep ^CONCORD_JOIN= b.env &&
+            renumber a 10.0.2.1 && renumber b 10.0.2.2 && renumber c 10.0.2.3"""),
+    }),
+    f"{RESIZE}@all": with_agents(runbook({
+        "install d e f": Rule(before="machine d 10.0.0.4; machine e 10.0.0.5; machine f 10.0.0.6"),
+        "remove a": Rule(after="destroy a && destroy b && destroy c"),
+        "back-up d": Rule(before="mount_share d"),
+    })),
+})
+
+DEPLOYMENT = RESTORES | RESIZES | {
     "docs/guides/deploy.md": Plan({
         "docker/debian/build": SKIPPED,
         "concord-deploy init": Rule(before="provide_package"),
@@ -144,16 +185,6 @@ DEPLOYMENT = RESTORES | {
         "concord-deploy replace": Rule(before="machine c 10.0.0.3"),
         "start c": Rule(before="give_disk c", after="! concord token list | grep join"),
     }, before="destroy c", after="ssh c systemctl restart concord; await 'voters 3'"),
-    "docs/guides/runbooks/resize.md": runbook({
-        "add d=": Rule(before="machine d 10.0.0.4"),
-        "member list": MEMBERS,
-        "remove d": NUMBERS,
-        "move c=": Rule(before="renumber c 10.0.0.9"),
-        # Of the members that move, b has joined.
-        "move a=": Rule(before="""ssh b systemctl stop concord && await 'concord member list | grep silent' &&
-            concord-deploy replace b=10.0.0.2 && concord-deploy start b && grep ^CONCORD_JOIN= b.env &&
-            renumber a 10.0.2.1 && renumber b 10.0.2.2 && renumber c 10.0.2.3"""),
-    }),
     "docs/guides/runbooks/rebuild.md": runbook({}, before="""mount_share b &&
         concord-deploy back-up b /mnt/offsite && cp -a pki ~/safe && mv ~/concord-admin ~/lost""", after="""
         diff -r -x installed -x admin.token -x concord.deb . ~/lost && [ -z "$(find . -perm /077)" ] &&
@@ -183,20 +214,28 @@ DEPLOYMENT = RESTORES | {
         "df -h": NUMBERS | Rule(before="grow_disk c"),
         "concord doctor#2": REPEATED,
     }, before="head -c 900000 /dev/zero | concord put -p /reports/daily - && fill_disk c"),
-    "docs/guides/runbooks/rotate.md": runbook({
+    ROTATE: with_agents(runbook({
         "concord-deploy renew": Rule(before="""concord tls client pki kube && cp pki/clients/kube/client.crt old.crt &&
             concord tls member pki b --host 10.0.0.2 --host b.example --host fd00::2""", after="""
             for m in a b c; do await "ssh $m journalctl | grep tls_reloaded"; done
             ! cmp -s old.crt pki/clients/kube/client.crt &&
             ssh b openssl x509 -in /etc/concord/tls/server.crt -noout -text | grep '10.0.0.2, DNS:b.example.*FD00'"""),
-        "token rotate": Rule(before="""concord role set billing --allow kv:read:/
+        "rotate billing": NUMBERS | Rule(before="""concord role set billing --allow kv:read:/
             concord token create billing --role billing"""),
+        "billing --ttl": NUMBERS,
+        "revoke billing": NUMBERS,
+        # A second rotation ends the first secrets, as a day would.
+        "rotate agent": Rule(before="cp agent.token ~/first.token", after="""
+            concord token rotate agent --out agent.token && concord token rotate lookup --out anonymous.token &&
+                concord-deploy agent web1 web2 web3"""),
         "token list": NUMBERS,
         "concord doctor": REPEATED,
-    }),
+    })),
+    "docs/reference/security.md": with_agents(runbook({}, before="cp pki/ca.crt ~/old-ca.crt", after="""
+        await '! concord --ca-file ~/old-ca.crt --timeout 2s get /greeting'
+        ssh web3 cat /etc/concord/ca.crt | cmp - pki/ca.crt; [ $(cat pki/{,peer-}ca.crt | grep -c BEGIN) = 2 ]""")),
 }
 
-DEPLOYED = ("docs/guides/deploy.md",)
 BACKGROUND = Rule(background=True)
 FAILS = Rule(code=1)
 # A run that tests too little ends as `unknown`, and is no failure of the page.
@@ -251,14 +290,9 @@ USES = {
         "service remove": NUMBERS,
         "web --all": Rule(before="kill $(pgrep -f 'http[.]server')"),
     }, before="cluster --dns"),
-    "docs/guides/agent.md": Plan({
-        "service list": REPEATED,
-        "dig": REPEATED,
+    AGENT: replace(AGENTS, rules=AGENTS.rules | {
         "web --all": Rule(before="await 'concord service list web --all | grep unreachable'"),
-    }, before="""
-        machine web1 10.0.1.7
-        ssh web1 python3 -m http.server -b 127.0.0.1 8080 >web.log 2>&1 &
-        await 'ssh web1 curl -f 127.0.0.1:8080'""", follows=DEPLOYED),
+    }),
     "docs/guides/transactions.md": Plan({"concord txn#2": FAILS}, before="cluster"),
     "docs/guides/access.md": Plan({"/payroll": FAILS, "get /billing": FAILS}, before="cluster --secure"),
     "docs/guides/proxy.md": Plan({"get /greeting": REPEATED}, follows=DEPLOYED, after="""
@@ -284,7 +318,8 @@ USES = {
         concord put /billing/7 paid --parents"""),
     "docs/reference/monitoring.md": Plan(follows=DEPLOYED, before="install_manual; machine d 10.0.0.4", after="""
         concord-deploy add --observer d=10.0.0.4 && concord-deploy install d && concord-deploy start d &&
-            start_prometheus && await 'is_scraped 4' && await 'panel_shows "Ready voters" "3 3"' &&
+            sed s/15s/1s/ prometheus.yml >quick.yml && start_prometheus quick.yml &&
+            await 'is_scraped 4' && await 'panel_shows "Ready voters" "3 3"' &&
             ssh c systemctl stop concord && await 'panel_shows "Ready voters" "2 3"' &&
             await 'panel_shows findings member_down'"""),
     "docs/reference/lock-holders.md": Plan(before="cluster"),
@@ -299,6 +334,9 @@ PLANS = DEPLOYMENT | {f"Tests/Documentation/deploy-{name}.md": runbook({}) for n
 OLD_DEPLOY = "34e20c7c:docs/guides/deploy.md"
 UPGRADE = "docs/guides/runbooks/upgrade.md"
 
+MONITORING = "docs/reference/monitoring.md"
+
+ALL_NEW = RESIZES[f"{RESIZE}@all"]
 STANDBY = RESTORES[f"{RESTORE}@standby"]
 
 # These need the containers of Tests/EndToEnd/Systemd.
@@ -318,6 +356,23 @@ UNDER_SYSTEMD = {
             concord-deploy add --observer d=10.0.0.4 && concord-deploy install d && concord-deploy start d &&
             { holders work >"$MACHINES/holders.log" 2>&1 & } && holders progress) && power_cut a b c""",
         after="holders progress && holders judge"),
+    f"{MONITORING}@fleet": Plan(follows=(f"{AGENT}@running",), before="install_manual", after="""
+        start_prometheus prometheus.yml && await 'is_scraped 3' && begin_lookups"""),
+    # While each agent is asked by DNS, everything is rotated and all members are replaced. Then two things go wrong.
+    f"{RESIZE}@fleet": replace(
+        ALL_NEW,
+        follows=(f"{MONITORING}@fleet", "docs/guides/runbooks/back-up.md", ROTATE, "docs/reference/security.md"),
+        before="no_lookup_has_failed && await 'is_scraped 3'", after=ALL_NEW.after + """
+        no_lookup_has_failed; kill -HUP $(<~/prometheus.pid); await 'is_scraped 3'
+        ssh web1 systemctl stop concord-agent; await '! no_lookup_has_failed'; ssh web1 systemctl start concord-agent
+        reboot_machines web2
+        for m in web1 web2; do
+            await "agent_is_well $m && ssh $m dig +short -p 8600 @127.0.0.1 web.concord | grep -x 10.0.1.7"
+        done
+        if has_fired ConcordBackupFailed || has_fired ConcordTokenRefused; then false; fi
+        ssh d 'umount /mnt/offsite && ! systemctl start concord-backup'; scp ~/first.token web3:/etc/concord/agent.token
+        await 'has_fired ConcordBackupFailed && has_fired ConcordTokenRefused'
+        await 'ssh web3 curl -s 127.0.0.1:7400/metrics | grep -x "concord_agent_token_refused 1"'"""),
     "Tests/EndToEnd/Systemd/faults.md": runbook({}),
     OLD_DEPLOY: Plan(
         PLANS[DEPLOYED[0]].rules | {"concord-deploy init": Rule(before="PACKAGE=$OLD_PACKAGE provide_package")},

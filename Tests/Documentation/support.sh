@@ -106,11 +106,10 @@ provide_package() { cp "${PACKAGE:-$ROOT/LICENSE}" ~/concord-admin/concord.deb; 
 
 install_manual() { mount -t tmpfs manual /usr/share/doc && ln -s "$ROOT/docs" /usr/share/doc/concord; }
 
-# Runs with the page's configuration, apart from a shorter interval.
-start_prometheus() {
-    sed s/15s/1s/ prometheus.yml >quick.yml
-    prometheus --config.file quick.yml --storage.tsdb.path ~/series --web.listen-address 127.0.0.1:9090 \
+start_prometheus() { # configuration
+    prometheus --config.file "$1" --storage.tsdb.path ~/series --web.listen-address 127.0.0.1:9090 \
         >~/prometheus.log 2>&1 &
+    echo $! >~/prometheus.pid
 }
 
 # Prints the ids and the values of a query's result.
@@ -125,6 +124,17 @@ panel_shows() { # part of its title, words
     jq -r --arg title "$1" '.panels[] | select(.title | contains($title)).targets[].expr | gsub("[$]job"; "concordd")' \
         "$ROOT/docs/reference/monitoring/dashboard.json" |
         while read -r expression; do query "$expression"; done | xargs | grep -w "$2"
+}
+
+agent_is_well() {
+    [ "$(ssh "$1" curl -fs 127.0.0.1:7400/metrics | grep -cE '^concord_agent_(attached 1|cut_off 0|faults 0)$')" = 3 ]
+}
+
+agent_processes() { for m in web1 web2 web3; do ssh $m systemctl show --value --property MainPID concord-agent; done; }
+
+# Stale answers could hide for an hour that an agent is locked out.
+agents_have_carried_on() {
+    agent_processes | diff ~/agent-processes - && for m in web1 web2 web3; do await "agent_is_well $m"; done
 }
 
 secure_cluster() {

@@ -83,6 +83,26 @@ knows_memory_limit() {
         grep '^concord_memory_limit_bytes 2147483648$'
 }
 
+# MARK: A fleet
+
+begin_lookups() {
+    local name
+    for name in web1 web2 web3; do
+        ssh $name 'cat >/lookups.py && systemd-run --unit lookups -p StandardOutput=file:/lookups python3 /lookups.py' \
+            <"$ROOT/Tests/EndToEnd/Systemd/lookups.py" || return
+    done
+}
+
+# Each agent has given nothing but the service's address, and is still being asked.
+no_lookup_has_failed() {
+    local name
+    for name in web1 web2 web3; do
+        ssh $name 'systemctl is-active --quiet lookups && [ -s /lookups ] && ! grep -m 20 -vx 10.0.1.7 /lookups' || return
+    done
+}
+
+has_fired() { [ -n "$(query "max_over_time(ALERTS{alertname='$1',alertstate='firing'}[1d])")" ]; }
+
 # MARK: Release 0.5.0
 
 runs_old_release() { [ "$(concord status | grep -c ' 0\.5\.0')" = "$1" ]; }

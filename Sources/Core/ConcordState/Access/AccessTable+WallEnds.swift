@@ -6,7 +6,7 @@ import ConcordModel
 /// The tokens that have an expiry, in the order in which `AccessOperation.observeTime` must look at them.
 struct WallEndIndex: Sendable {
     /// By the earliest end that is not overdue. An expiry without a date counts as 0.
-    fileprivate var pending = OrderedIndex<ExpiryRecord>()
+    private(set) var pending = OrderedIndex<ExpiryRecord>()
     /// By the complement of the latest overdue end, so that this comes first.
     fileprivate var overdue = OrderedIndex<ExpiryRecord>()
 

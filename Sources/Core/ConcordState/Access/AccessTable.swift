@@ -65,14 +65,27 @@ package struct AccessTable: Sendable {
         return Identity(token, roles: held, validity: validity)
     }
 
-    /// The first tokens that expire before a time, in that order.
-    package func tokens(expiringBefore end: UInt64, limit: Int) -> [AccessToken] {
-        var (found, cursor) = ([AccessToken](), expiries.start)
-        while found.count < limit, let expiry = expiries.record(at: cursor), expiry.clock < end {
-            if let token = token(named: expiry.name), token.expiresAt ?? .max < end { found.append(token) }
-            expiries.advance(&cursor)
+    /// The first tokens that end within a time, by either clock, in that order.
+    package func tokens(endingWithin span: UInt64, clock: UInt64, wallMilliseconds: UInt64, limit: Int)
+        -> [(id: [UInt8], left: UInt64)]
+    {
+        var found: [[UInt8]: UInt64] = [:]
+        for (index, now) in [(expiries, clock), (wallEnds.pending, wallMilliseconds)] {
+            var (count, cursor) = (0, index.start)
+            while count < limit, let expiry = index.record(at: cursor), expiry.clock < now + span {
+                index.advance(&cursor)
+                guard let token = token(named: expiry.name), let end = token.expiresAt else { continue }
+                let left = min(
+                    end.reduced(by: clock), token.wallEnd?.milliseconds.reduced(by: wallMilliseconds) ?? .max)
+                guard left < span else { continue }
+                found[token.id] = left
+                count += 1
+            }
         }
-        return found
+        let sorted = found.sorted {
+            $0.value == $1.value ? $0.key.lexicographicallyPrecedes($1.key) : $0.value < $1.value
+        }
+        return sorted.prefix(limit).map { ($0.key, $0.value) }
     }
 
     package func token(named id: [UInt8]) -> AccessToken? { tokens.record(id)?.token }

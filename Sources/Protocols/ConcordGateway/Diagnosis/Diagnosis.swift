@@ -139,10 +139,13 @@ package struct Diagnosis {
                 advice: "Unless a proxy adds TLS, give the members --tls-dir, and neither --tls-mode optional nor "
                     + "--zookeeper-plain-listen: docs/reference/security.md.")
         }
-        let end = status.clusterClock + DiagnosisLimits.expiryMilliseconds
-        for token in state.access.tokens(expiringBefore: end, limit: namesTokens ? DiagnosisLimits.subjectsMax : 1) {
-            let name = namesTokens ? String(decoding: token.id, as: UTF8.self) : nil
-            let left = Diagnosis.span((token.expiresAt ?? 0) - min(token.expiresAt ?? 0, status.clusterClock))
+        let ending = state.access.tokens(
+            endingWithin: DiagnosisLimits.expiryMilliseconds, clock: status.clusterClock,
+            wallMilliseconds: wallMilliseconds, limit: namesTokens ? DiagnosisLimits.subjectsMax : 1)
+        for token in ending {
+            let (name, left) = (
+                namesTokens ? String(decoding: token.id, as: UTF8.self) : nil, Diagnosis.span(token.left)
+            )
             add(
                 "token_expires", .warning, subject: name,
                 "\(name.map { "The token \($0)" } ?? "A token") expires in \(left).",

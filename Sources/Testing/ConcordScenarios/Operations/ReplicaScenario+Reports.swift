@@ -95,6 +95,14 @@ extension ReplicaScenario {
         try expectFindings([], naming: nil, in: site, "14 days before a token's end")
         try site.run(1500)
         try expectFindings(["token_expires warning brief"], naming: "brief", in: site, "less than 14 days before")
+        try site.apply(.access(.updateToken(id: Array("brief".utf8), TokenSettings(ttlMilliseconds: 20 * 86_400_000))))
+        try site.run(3000)
+        // The cluster clock stands still while all members are down.
+        let ending = site.state.access.tokens(
+            endingWithin: 86_400_000, clock: site.state.clock,
+            wallMilliseconds: site.wallMilliseconds + 20 * 86_400_000,
+            limit: 9)
+        try expect(ending.map(\.id), [Array("brief".utf8)], "the tokens that end soon after a long outage")
         try site.apply(.access(.revokeToken(Array("brief".utf8))))
 
         try site.run(10_000 - site.wallMilliseconds % 10_000)

@@ -36,7 +36,7 @@ package struct AgentCore {
     private var keeper: MachineKeeper
     private var reconciler = Reconciler()
     private var witness = Witness()
-    private var trial = LentTokenTrial()
+    private var trials = TokenTrials()
     private var aliases = AliasChecks()
     private var memory: AgentMemory?
 
@@ -63,7 +63,10 @@ package struct AgentCore {
                 reconciler.offerAgain()
                 witness.offerAgain()
             }
-            if lent != desk.lentToken { (desk.found[.anonymousToken], desk.found[.anonymousSecret]) = (nil, nil) }
+            if lent != desk.lentToken {
+                desk.found[.anonymousToken] = nil
+                trials.restart()
+            }
             desk.token = own
             desk.lentToken = lent
         case .files(let files): reconciler.adopt(files)
@@ -93,7 +96,7 @@ package struct AgentCore {
             if keeper.receive(result, of: id, &desk) { reconciler.isStale = true }
             reconciler.receive(result, of: id, &keeper, &desk)
             witness.receive(result, of: id, &desk)
-            trial.receive(result, of: id, &desk)
+            trials.receive(result, of: id, &desk)
             aliases.receive(result, of: id, &reconciler.checks, &desk)
             if desk.effects.members != nil { remember() }
         }
@@ -112,7 +115,8 @@ package struct AgentCore {
         if let attachment = keeper.usableAttachment(now: now) {
             reconciler.advance(attachment, &desk)
             witness.advance(in: reconciler.view?.fleet, &desk)
-            deadline = min(deadline, reconciler.nextDeadline, witness.nextDeadline, trial.advance(&desk))
+            deadline = min(
+                deadline, reconciler.nextDeadline, witness.nextDeadline, trials.advance(reconciler.remembered, &desk))
         } else {
             reconciler.reported.expire(now: now)
             witness.lapse()

@@ -29,17 +29,18 @@ package struct MemberRequest: Equatable, Sendable {
     package mutating func add(token: String?) { if let token { add("Authorization", "Bearer \(token)".utf8) } }
 
     /// Takes over the token of a request to either API.
-    mutating func add(credentialsOf other: MemberRequest) {
-        let lines = other.headers.split { $0 == 0x0D || $0 == 0x0A }
+    mutating func add(credentialsOf other: MemberRequest) { add(token: other.token) }
+
+    var token: String? {
+        let lines = headers.split { $0 == 0x0D || $0 == 0x0A }
         func value(after prefix: String, in parts: [ArraySlice<UInt8>]) -> String? {
             parts.first { $0.starts(with: prefix.utf8) }.map {
                 String(decoding: $0.dropFirst(prefix.utf8.count), as: UTF8.self)
             }
         }
-        let parameters = other.target.split { $0 == UInt8(ascii: "?") || $0 == UInt8(ascii: "&") }
-        add(
-            token: value(after: "token=", in: parameters) ?? value(after: "X-Consul-Token: ", in: lines)
-                ?? value(after: "Authorization: Bearer ", in: lines))
+        let parameters = target.split { $0 == UInt8(ascii: "?") || $0 == UInt8(ascii: "&") }
+        return value(after: "token=", in: parameters) ?? value(after: "X-Consul-Token: ", in: lines)
+            ?? value(after: "Authorization: Bearer ", in: lines)
     }
 
     /// The same lookup for a member that has no leader, which answers at once from its own state.

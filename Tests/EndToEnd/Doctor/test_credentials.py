@@ -1,11 +1,12 @@
 """The doctor says what will lock agents out, and what has, also after a restore. It tells of backups that fail."""
+import json
 import os
 import subprocess
 import time
 from pathlib import Path
 
 from advice import command, curing
-from launcher import PROGRAMS, Process, check, concord, free_port, until, urls
+from launcher import PROGRAMS, Process, check, concord, free_port, run, until, urls
 from operated import Cluster, gauge
 
 BACKUP = Path(__file__).resolve().parents[3] / "docker/backup"
@@ -19,11 +20,12 @@ def try_tokens(secure: Cluster) -> None:
     secure.add_token("lookups", "services:read:/")
     check("used_ago_ms" not in listed("lookups"), "a new token has been used")
     concord("tls", "client", "pki", "web", "--days", "3")
+    port = free_port()
     Process("agent", [
         PROGRAMS / "concordd", "agent", "--members", urls(secure.members), "--name", "web", "--ttl", "2s", "--tls-ca",
         "pki/ca.crt", "--tls-cert", "pki/clients/web/client.crt", "--tls-key", "pki/clients/web/client.key",
         "--token-file", "agent.token", "--anonymous-token-file", "lookups.token", "--listen",
-        f"127.0.0.1:{free_port()}", "--consul-listen", "off", "--dns-listen", "off"])
+        f"127.0.0.1:{port}", "--consul-listen", "off", "--dns-listen", "off"])
     with curing(secure.findings, "agent_certificate_expires", "agent on web expires in 2 days"):
         concord("tls", "client", "pki", "web")
 
@@ -33,6 +35,19 @@ def try_tokens(secure: Cluster) -> None:
     check("yet to follow: 127.0.0.1" in secure.type("token", "list"), "the list does not show the old secret's user")
     Path("new.token").replace("lookups.token")
     until(lambda: "previous_users" not in listed("lookups"), "the agent has followed")
+
+    def register() -> None:
+        body = {"lease": "none", "address": "127.0.0.1", "port": port, "remove_after": "1h",
+                "checks": [{"name": "up", "tcp": f"127.0.0.1:{port}"}]}
+        run("curl", "-fsS", "-X", "PUT", "--oauth2-bearer", Path("app.token").read_text().strip(), "--json",
+            json.dumps(body), f"http://127.0.0.1:{port}/v1/services/web/one")
+
+    # The program calls no more, but the agent keeps its secret for the day when it must restore the instance.
+    secure.add_token("app", "services:write:/")
+    register()
+    secure.type("token", "rotate", "app", "--out", "app.token")
+    with curing(secure.findings, "old_secret_used", "the token app", seconds=60):
+        register()
 
     # As after a restore, the cluster has another secret than the machines.
     secure.type("token", "rotate", "agent", "--overlap", "0s")

@@ -74,7 +74,7 @@ package struct AgentCore {
             reconciler.note(change)
             remember()
         case .reported(let report, let isDelivered):
-            reconciler.reported.note(report, isDelivered: isDelivered, now: now)
+            if reconciler.note(report, isDelivered: isDelivered, now: now) { remember() }
         case .checked(let id, let result):
             if !witness.record(result, of: id, desk) { reconciler.checks.record(result, of: id) }
         case .recalled(let kept):
@@ -104,7 +104,9 @@ package struct AgentCore {
 
     private mutating func remember() {
         guard let view = reconciler.view else { return }
-        let present = AgentMemory(desk.settings, view, registrations: reconciler.remembered.lapsing)
+        let present = AgentMemory(
+            desk.settings, view, registrations: reconciler.remembered.lapsing,
+            failures: reconciler.reported.keptFailures)
         if exchange(&memory, with: present) != present { desk.effects.memory = present }
     }
 
@@ -128,6 +130,7 @@ package struct AgentCore {
             }
             deadline = min(deadline, reconciler.checks.nextDeadline)
         }
+        if memory?.failures ?? [] != reconciler.reported.keptFailures { remember() }
         desk.effects.nextDeadline = deadline
         return exchange(&desk.effects, with: AgentEffects())
     }

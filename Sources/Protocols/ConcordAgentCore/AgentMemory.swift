@@ -13,8 +13,13 @@ package struct AgentMemory: Equatable, Sendable {
     private let named: [String]
     let address: String
     private let registrations: [RememberedRegistration]
+    let failures: [ReportedChecks.KeptFailure]
 
-    init(_ settings: AgentCore.Settings, _ view: MachineView, registrations: [RememberedRegistration]) {
+    init(
+        _ settings: AgentCore.Settings, _ view: MachineView, registrations: [RememberedRegistration],
+        failures: [ReportedChecks.KeptFailure]
+    ) {
+        self.failures = failures
         name = settings.name
         boot = settings.identity.boot
         given = settings.members
@@ -29,6 +34,10 @@ package struct AgentMemory: Equatable, Sendable {
     /// No program outlives a boot.
     func registrations(for settings: AgentCore.Settings) -> [RememberedRegistration] {
         name == settings.name && boot == settings.identity.boot ? registrations : []
+    }
+
+    func failures(for settings: AgentCore.Settings) -> [ReportedChecks.KeptFailure] {
+        name == settings.name && boot == settings.identity.boot ? failures : []
     }
 
     package var encoded: [UInt8] {
@@ -49,6 +58,11 @@ package struct AgentMemory: Equatable, Sendable {
             writer.write(one.subject.mayLapse)
             for part in [one.request.target, one.request.headers, one.request.body] { writer.writeBytes(part) }
             writer.write(one.isAnonymous)
+        }
+        writer.write(UInt32(failures.count))
+        for one in failures {
+            for part in [one.name.instance.service, one.name.instance.id] { writer.writeBytes(part) }
+            for text in [one.name.check, one.reporter.token ?? "", one.reason] { writer.writeString(text) }
         }
         writer.write(SipHash128.hash(writer.bytes))
         return writer.bytes
@@ -81,6 +95,17 @@ package struct AgentMemory: Equatable, Sendable {
                 RememberedRegistration(subject: subject, request: request, isAnonymous: try reader.readBool()))
         }
         self.registrations = registrations
+        var failures: [ReportedChecks.KeptFailure] = []
+        for _ in 0..<(try reader.readCount(limit: limit, bytesEach: 20)) {
+            let instance = ServiceInstanceKey(
+                service: try reader.readBytes(limit: limit), id: try reader.readBytes(limit: limit))
+            let (check, token) = (try reader.readString(limit: limit), try reader.readString(limit: limit))
+            failures.append(
+                ReportedChecks.KeptFailure(
+                    name: .init(instance: instance, check: check), reporter: .init(token: token.isEmpty ? nil : token),
+                    reason: try reader.readString(limit: limit)))
+        }
+        self.failures = failures
         guard reader.remaining == 16, try reader.readUInt128() == SipHash128.hash(Array(bytes.dropLast(16))) else {
             throw .invalid
         }

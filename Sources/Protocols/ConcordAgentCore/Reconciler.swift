@@ -51,6 +51,15 @@ struct Reconciler {
     private var recovering: Set<ServiceInstanceKey> = []
     /// Those that met a limit or await their token, which wait for the next refresh so that they hold nothing back.
     private var postponed: [RegistrationSubject] = []
+    /// Those among them whose token the cluster refuses.
+    private var unrestored: [RegistrationSubject] = []
+
+    private var faults: [String] {
+        files.faults
+            + unrestored.filter { remembered[$0] != nil }.map {
+                "\(String(decoding: $0.id, as: UTF8.self)) cannot be restored with its token; let that in, or register it again"
+            }
+    }
     /// Until then a refused token may only be newer than the backup from which the cluster has been restored.
     private var awaitsTokensUntil: UInt64 = 0
 
@@ -66,15 +75,25 @@ struct Reconciler {
     mutating func recall(_ memory: AgentMemory, _ settings: AgentCore.Settings) {
         address = memory.address
         for registration in memory.registrations(for: settings) { remembered.add(registration) }
+        reported.recall(memory.failures(for: settings))
     }
 
     /// Another token may have the rights that the last one lacked.
     mutating func offerAgain() { files.offerAgain() }
 
+    /// - Returns: whether a remembered registration has changed.
+    mutating func note(_ report: CallerReport, isDelivered: Bool, now: UInt64) -> Bool {
+        guard let instance = reported.note(report, isDelivered: isDelivered, now: now), isDelivered,
+            let token = report.request.token
+        else { return false }
+        return remembered.follow(token, of: instance)
+    }
+
     mutating func note(_ change: CallerChange) {
         switch change {
         case .registered(let registration):
             remembered.add(registration)
+            unrestored.removeAll { $0 == registration.subject }
             repairs.spare(registration.subject)
             if let service = registration.subject.service {
                 recovering.insert(ServiceInstanceKey(service: service, id: registration.subject.id))
@@ -185,7 +204,7 @@ struct Reconciler {
 
     private func describe(_ attachment: Attachment, _ desk: Desk) -> (Purpose, MemberRequest)? {
         guard let known = view?.fleet?.condition, describeAt <= desk.now,
-            let condition = AgentCondition(desk, faults: desk.faults + files.faults),
+            let condition = AgentCondition(desk, faults: desk.faults + faults),
             case let stored = condition.stored, stored != known
         else { return nil }
         return (.describe(stored), attachment.request(telling: .condition(condition), desk))
@@ -224,10 +243,12 @@ struct Reconciler {
         case .restore:
             let subject = lost.removeFirst()
             isStale = true
+            unrestored.removeAll { $0 == subject }
             guard !isDone else { return remembered.restored(subject) }
             let name = String(decoding: subject.id, as: UTF8.self)
             desk.notify(.registrationRefused("\(name) could not be restored with its token: \(response.complaint)"))
             let awaitsToken = (response.status == 401 || response.status == 403) && desk.now < awaitsTokensUntil
+            if awaitsToken { unrestored.append(subject) }
             if response.isTransient || awaitsToken { postponed.append(subject) } else { remembered.forget(subject) }
         case .repair(let repair):
             isStale = true

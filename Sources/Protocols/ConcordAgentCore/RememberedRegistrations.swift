@@ -1,3 +1,4 @@
+internal import ConcordAPI
 internal import ConcordConsul
 internal import ConcordModel
 
@@ -53,6 +54,21 @@ struct RememberedRegistrations {
         return all.filter { ids.contains($0.subject.id) }.map {
             RememberedRegistration(subject: $0.subject, request: $0.request, isAnonymous: $0.isAnonymous)
         }
+    }
+
+    /// Gives an instance's registrations the secret with which its program reports now.
+    /// - Returns: whether that is a new one.
+    mutating func follow(_ token: String, of instance: ServiceInstanceKey) -> Bool {
+        var isNew = false
+        for position in all.indices where all[position].subject.names(instance) {
+            guard let old = all[position].request.token, old != token, TokenText.haveSameID(old, token) else {
+                continue
+            }
+            all[position].request.headers.replace(old.utf8, with: token.utf8)
+            all[position].request.target.replace(old.utf8, with: token.utf8)
+            isNew = true
+        }
+        return isNew
     }
 
     mutating func forget(_ subject: RegistrationSubject) { all.removeAll { $0.subject == subject } }

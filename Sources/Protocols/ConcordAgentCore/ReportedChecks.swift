@@ -13,7 +13,7 @@ package struct CallerReport: Sendable {
 }
 
 /// Follows the checks that programs report, so that the agent can time them in an outage and tell the members afterwards.
-/// It follows only those with a TTL. A kept report is lost with the agent or the token, and any other check would pass for ever.
+/// It follows only those with a TTL. A kept report can be lost with the machine or the token, and any other check would pass for ever.
 struct ReportedChecks {
     struct Name: Hashable, Sendable {
         let instance: ServiceInstanceKey
@@ -24,13 +24,26 @@ struct ReportedChecks {
         }
     }
 
+    /// Whose report the agent repeats.
+    struct Reporter: Equatable, Sendable {
+        /// `nil` for the token that anonymous callers have then.
+        let token: String?
+    }
+
+    /// A failure that the agent has taken in an outage. It must outlast the agent, or the check would pass again.
+    struct KeptFailure: Equatable, Sendable {
+        let name: Name
+        let reporter: Reporter
+        let reason: String
+    }
+
     private struct Check {
         var ttlMilliseconds: UInt64
         var status: CheckStatus
         /// When the status was last known to hold.
         var confirmedAt: UInt64
-        /// The latest report through the agent, unless the cluster has shown another since.
-        var report: CallerReport?
+        /// That of the latest report through the agent, unless the cluster has shown another since.
+        var reporter: Reporter?
         var reason = ""
         /// Whether the members have yet to learn of the status.
         var isOwed = false
@@ -54,7 +67,7 @@ struct ReportedChecks {
                 let name = Name(instance: instance.key, check: stated.definition.name)
                 let status = stated.status ?? stated.definition.initialStatus
                 var check = Check(ttlMilliseconds: ttl, status: status, confirmedAt: now)
-                if let known = earlier[name], known.report != nil {
+                if let known = earlier[name], known.reporter != nil {
                     let isRecent = now < known.confirmedAt + AgentLimits.callMilliseconds
                     if known.isOwed || isRecent || known.status == status && !known.hasExpired(now: now) {
                         check = known
@@ -67,16 +80,38 @@ struct ReportedChecks {
         }
     }
 
-    mutating func note(_ report: CallerReport, isDelivered: Bool, now: UInt64) {
-        guard let name = names.first(where: { $0.isMeant(by: report.stated) }), let known = checks[name] else { return }
+    /// - Returns: the report's instance, if its check is known.
+    mutating func note(_ report: CallerReport, isDelivered: Bool, now: UInt64) -> ServiceInstanceKey? {
+        guard let name = names.first(where: { $0.isMeant(by: report.stated) }), let known = checks[name] else {
+            return nil
+        }
         checks[name] = Check(
             ttlMilliseconds: known.ttlMilliseconds, status: report.stated.status, confirmedAt: now,
-            report: report, reason: report.stated.reason, isOwed: !isDelivered || sending == name)
+            reporter: Reporter(token: report.isAnonymous ? nil : report.request.token), reason: report.stated.reason,
+            isOwed: !isDelivered || sending == name)
+        return name.instance
+    }
+
+    var keptFailures: [KeptFailure] {
+        names.compactMap { name in
+            guard let check = checks[name], check.isOwed || sending == name, !check.status.isGood else { return nil }
+            return check.reporter.map { KeptFailure(name: name, reporter: $0, reason: check.reason) }
+        }
+    }
+
+    mutating func recall(_ failures: [KeptFailure]) {
+        names = failures.map(\.name)
+        for kept in failures {
+            checks[kept.name] = Check(
+                ttlMilliseconds: AgentLimits.refreshMilliseconds, status: .failing, confirmedAt: 0,
+                reporter: kept.reporter, reason: kept.reason,
+                isOwed: true)
+        }
     }
 
     /// Call this while the members are out of reach. They would give each check a full TTL afterwards.
     mutating func expire(now: UInt64) {
-        for (name, check) in checks where check.report != nil && check.status.isGood && check.hasExpired(now: now) {
+        for (name, check) in checks where check.reporter != nil && check.status.isGood && check.hasExpired(now: now) {
             checks[name]?.status = .failing
             checks[name]?.reason = HealthCheck.expiredReason
             checks[name]?.isOwed = true
@@ -105,7 +140,7 @@ struct ReportedChecks {
     mutating func takeOwed(now: UInt64) -> (request: MemberRequest, isAnonymous: Bool)? {
         guard let name = names.first(where: { checks[$0].map { $0.isOwed && $0.notBefore <= now } == true }),
             let check = checks[name],
-            let report = check.report
+            let reporter = check.reporter
         else { return nil }
         checks[name]?.isOwed = false
         sending = name
@@ -115,8 +150,8 @@ struct ReportedChecks {
             : ReportRequest(status: check.status.name, reason: check.reason)
         var request = MemberRequest(
             method: .put, target: name.instance.path + "/checks/\(name.check)".utf8, body: JSONDocument.encode(body))
-        request.add(credentialsOf: report.request)
-        return (request, report.isAnonymous)
+        request.add(token: reporter.token)
+        return (request, reporter.token == nil)
     }
 
     /// - Parameter isSettled: false if the report must be sent again.

@@ -72,6 +72,8 @@ package final class Gateway {
     private var rates = TokenRates()
     var callers = KnownCallers()
     var sightings = PendingSightings()
+    /// The token for which each certificate name has last stood here.
+    var certifiedTokens: [[UInt8]: [UInt8]] = [:]
     private var frontEnds: [any FrontEnd] = []
     /// Whether every front end `isIdle`, so that a turn need not call them.
     package private(set) var areFrontEndsIdle = false

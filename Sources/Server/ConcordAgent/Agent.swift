@@ -106,9 +106,16 @@ package final class Agent: Sendable {
 
     private func reload() -> [String] {
         _ = tls?.refreshed()
+        var mistake: String?
         do { if let members = try configuration.readMembers?() { orders.post(.give(members)) } } catch {
             log.error("agent_members_unusable", [("reason", .text("\(error)"))])
+            mistake = "the agent could not start again with its settings: \(error)"
         }
+        loop.post(.fault(.memberSetting, mistake))
+        return [mistake].compactMap(\.self) + reloadFiles()
+    }
+
+    private func reloadFiles() -> [String] {
         do throws(SystemError) { try readTokens() } catch {
             log.error("agent_token_unusable", [("reason", .text("\(error)"))])
         }

@@ -55,8 +55,18 @@ final class StateFolder: Sendable {
                 latest = nil
                 report(nil)
             } catch {
+                try? overwrite(with: bytes)
                 report("\(error)")
             }
         }
+    }
+
+    /// A full disk has no room for a draft, and the old file would revive what has been removed since. If this fails too,
+    /// the file is left empty or fails its checksum.
+    private func overwrite(with bytes: [UInt8]) throws(SystemError) {
+        let file = try Directory(path).open(StateFolder.name, creating: true)
+        let isWritten = (try? file.write(bytes, at: 0)) != nil
+        try file.truncate(to: isWritten ? bytes.count : 0)
+        try file.synchronize()
     }
 }

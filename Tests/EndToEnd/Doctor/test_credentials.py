@@ -51,7 +51,7 @@ def try_tokens(secure: Cluster) -> None:
 
     # As after a restore, the cluster has another secret than the machines.
     secure.type("token", "rotate", "agent", "--overlap", "0s")
-    with curing(secure.findings, "token_refused", "127.0.0.1", "secret of the token agent") as advice:
+    with curing(secure.findings, "token_refused", "127.0.0.1", "the token agent is not valid") as advice:
         check("refused_ago_ms" in listed("agent"), "the list does not show the refusal")
         words = command(advice, "token rotate")[:-1]
         check("must hold the token agent" in secure.attempt(*words, "lookups.token").stderr, "another token's file")
@@ -77,6 +77,8 @@ def try_backups(secure: Cluster) -> None:
     with curing(secure.findings, "backup_failed", "could not be copied"):
         check(run_job(CONCORD_BACKUP_COPY="true") == 0, "the job has failed")
     until(lambda: gauge(secure.members[0], "concord_backup_timestamp_seconds") >= began, "the backup's time is known")
+    check(run_job(CONCORD_BACKUP_EVERY="daily") == 2, "the job takes a word for its period")
+    secure.finds("backup_failed", "settings")
     check(run_job(CONCORD_BACKUP_EVERY="1s") == 0, "the job has failed")
     with curing(secure.findings, "backup_overdue", "every 1s") as advice:
         secure.type(*command(advice, "snapshot report"))

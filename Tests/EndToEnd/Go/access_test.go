@@ -25,7 +25,7 @@ func TestALockAndAWatchOutlastARotationButNotARevocation(t *testing.T) {
 	expectError(t, c.WithLock(ctx, "/app", concord.LockOptions{}, func(ctx context.Context, lock *concord.Lock) error {
 		// The second rotation ends the secret that the client has, and the file then holds a valid one.
 		operator(t, "token", "rotate", "app", "--out", file)
-		operator(t, "token", "rotate", "app", "--out", file+"2")
+		operator(t, "token", "rotate", "app", "--force", "--out", file+"2")
 		awaitRenewal(lock)
 		must(c.Put(ctx, "/app", []byte("rotated")))
 		hasOutlasted = string(next().Value) == "rotated"

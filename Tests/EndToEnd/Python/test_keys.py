@@ -112,7 +112,7 @@ class Access(Real):
         with client.lock(self.path, ttl=60):
             # The second rotation ends the first secret.
             for out in [file, f"{file}.newest"]:
-                launcher.concord("token", "rotate", self.name, "--out", out)
+                launcher.concord("token", "rotate", self.name, "--force", "--out", out)
             client.put(self.path, "rotated")
         first(key, lambda node: node and node.text == "rotated")
         launcher.concord("token", "revoke", self.name)

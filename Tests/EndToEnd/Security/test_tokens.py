@@ -73,7 +73,7 @@ def watch_across_rotation(_):
     until(lambda: concord("put", "/app", "first") and "first" in watcher.out, "the watch")
     # The second rotation ends the watcher's secret, and the file then holds a valid one.
     concord("token", "rotate", "app", "--out", "app.token")
-    concord("token", "rotate", "app", "--out", "newest.token")
+    concord("token", "rotate", "app", "--force", "--out", "newest.token")
     concord("put", "/app", "second")
     until(lambda: "second" in watcher.out, "the event after the rotation")
     concord("token", "revoke", "app")

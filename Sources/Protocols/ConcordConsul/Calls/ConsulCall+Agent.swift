@@ -84,7 +84,19 @@ extension ConsulCall {
     func deregister(_ part: ConsulPart, orRefuse missing: String) throws(ConsulReply) {
         guard !name.isEmpty else { throw ConsulReply(500, missing) }
         _ = try name.asName("the id")
-        asOwnMachine { [self] in write(.deregister(node: Array(node.utf8), part), answering: .ok) }
+        asOwnMachine(
+            unless: { [self] in refusal(toRemove: part, in: $0) },
+            { [self] in write(.deregister(node: Array(node.utf8), part), answering: .ok) })
+    }
+
+    /// The agent would put a file's check back as failing, and so unlist all services of its machine.
+    private func refusal(toRemove part: ConsulPart, in state: StateMachine) -> ConsulReply? {
+        guard case .check(let check) = part else { return nil }
+        let checks = StepBudget.without { try state.nodeChecks(on: Array(node.utf8), &$0) }.map(\.health)
+        guard checks.contains(where: { $0.source == .file && $0.checks.first?.definition.name == check.text }) else {
+            return nil
+        }
+        return ConsulReply(400, "This check of the whole machine is from a service file: remove it there, and reload")
     }
 
     func maintain(serviceID: [UInt8]?) throws(ConsulReply) {

@@ -22,12 +22,15 @@ package struct CheckAlias: Hashable, Sendable {
         return (MachineHeader.consulPrefix + route).utf8 + NodePath.percentEncode(node)
     }
 
-    /// - Parameter check: the name of the alias check. It does not count, or it could never recover.
+    /// - Parameter check: the name of the alias check. It does not count, or it could never recover. Nor do the aliases of its
+    ///   whole node, which would wait for each other.
     /// - Returns: `nil` if the subject has no checks.
     package func result(of check: String, fromChecks body: [UInt8]) -> ProbeResult? {
         let isOwnNode = node.folded == ownNode.folded
         let counted = GoJSON(stored: body).elements.filter { entry in
-            [[], serviceID].contains(entry["ServiceID"].string ?? [])
+            let owner = entry["ServiceID"].string ?? []
+            return [[], serviceID].contains(owner)
+                && !(isOwnNode && owner.isEmpty && entry["Type"].string?.text == "alias")
                 && !(isOwnNode && CheckReader.name(of: entry["CheckID"].string ?? []).text == check)
         }
         let statuses = counted.map { CheckStatus(consul: $0["Status"].string ?? []) ?? .failing }

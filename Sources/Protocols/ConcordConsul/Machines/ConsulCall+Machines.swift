@@ -46,11 +46,14 @@ extension ConsulCall {
         throw .detached
     }
 
-    func asOwnMachine(_ body: @escaping () -> Void) {
+    func asOwnMachine(
+        unless refusal: @escaping (StateMachine) -> ConsulReply? = { _ in nil }, _ body: @escaping () -> Void
+    ) {
         guard machine != nil else { return body() }
         afterBarrier { [self] state throws(ConsulReply) in
             try require(nil, in: state)
             try checkOwnMachine(in: state)
+            if let refusal = refusal(state) { throw refusal }
             body()
         }
     }

@@ -37,10 +37,12 @@ extension EtcdCall {
     }
 
     private func logIn(with token: [UInt8], ends: Bool) {
-        guard gateway.member.access.token(of: TokenText.principal(of: token[...])) != nil else {
+        let shown = TokenText.principal(of: token[...])
+        guard gateway.member.access.token(of: shown) != nil else {
+            gateway.sight(shown, proving: nil, on: channel)
             return end(.wrongPassword)
         }
-        gateway.attribute(channel, to: TokenText.principal(of: token[...]), asEtcd: true)
+        gateway.attribute(channel, to: shown, asEtcd: true)
         if let reason = channel.origin.excess { return refuse(reason) }
         let text = ends ? Login.text(for: token, at: gateway.wallMilliseconds / 1000) : token
         reply(at: gateway.member.status.revision.rawValue) { $0.add(2, bytes: text) }

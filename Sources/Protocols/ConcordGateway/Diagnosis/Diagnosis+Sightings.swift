@@ -30,19 +30,22 @@ extension Diagnosis {
             refusedCount += 1
             let command =
                 token == nil ? "create \(name ?? "NAME") --role ROLE" : "rotate \(name ?? "NAME") --overlap 0s"
+            let cure =
+                refused.allSatisfy { $0.mark == 0 }
+                ? "Their certificates need a token, and must be newer than the end of the last one."
+                : "If theirs should work, as after a restore, let it in with 'concord token \(command) --from FILE'."
             add(
                 "token_refused", refused.contains(where: \.isRepeated) ? .warning : .notice, subject: name,
                 "Programs at \(list(refused)) are refused: "
                     + (token == nil
-                        ? "\(title) has expired or been revoked." : "their secret of \(title) is not valid."),
-                advice:
-                    "Give them a valid token, or stop them. If theirs should work, as after a restore, let it in with "
-                    + "'concord token \(command) --from FILE'.")
+                        ? "\(title) has expired or been revoked." : "what they show of \(title) is not valid."),
+                advice: "Give them a valid token, or stop them. " + cure)
         }
     }
 
     private func list(_ sightings: [TokenSighting]) -> String {
-        sightings.map { String(decoding: $0.address, as: UTF8.self) }.sorted().joined(separator: ", ")
+        guard namesTokens else { return sightings.count == 1 ? "one address" : "\(sightings.count) addresses" }
+        return sightings.map { String(decoding: $0.address, as: UTF8.self) }.sorted().joined(separator: ", ")
             + (sightings.count < SightingLimits.usersMax ? "" : " and perhaps others")
     }
 

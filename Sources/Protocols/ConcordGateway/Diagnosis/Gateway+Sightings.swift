@@ -1,4 +1,4 @@
-import ConcordModel
+package import ConcordModel
 import ConcordReplica
 import ConcordState
 
@@ -20,11 +20,13 @@ struct PendingSightings {
 
 extension Gateway {
     /// - Parameter token: the one that the principal has proved.
-    func sight(_ principal: Principal, proving token: AccessToken?, on channel: Channel) {
-        guard token != nil || principal.kind == .token, !channel.origin.isAdmin else { return }
+    package func sight(_ principal: Principal, proving token: AccessToken?, on channel: Channel) {
+        var id = token?.id ?? (principal.kind == .token ? Array(principal.name) : nil)
+        if principal.kind == .certificate { id = tokenID(ofCertificate: Array(principal.name), now: id) }
+        guard let id, !channel.origin.isAdmin else { return }
         let isOld = principal.kind == .token && token?.proof != .digest(Array(principal.digest))
         let shower = PendingSightings.Shower(
-            token: token?.id ?? Array(principal.name), principal: principal, address: channel.origin.address ?? "")
+            token: id, principal: principal, address: channel.origin.address ?? "")
         // Made-up secrets cannot take the room of those that work.
         let room = token == nil ? DiagnosisLimits.pendingSightingsMax / 2 : DiagnosisLimits.pendingSightingsMax
         guard sightings.seen.count < room || sightings.seen[shower] != nil else { return }
@@ -32,6 +34,14 @@ extension Gateway {
         sightings.seen[shower] = (
             token == nil ? .refused : isOld ? .old : .current, member.access.clock, sightings.count
         )
+    }
+
+    /// A certificate does not name its token, so one that has ended is known only from before.
+    private func tokenID(ofCertificate name: [UInt8], now id: [UInt8]?) -> [UInt8]? {
+        guard let id else { return certifiedTokens[name] }
+        if certifiedTokens.count >= SightingLimits.recordsMax { certifiedTokens = [:] }
+        certifiedTokens[name] = id
+        return id
     }
 
     /// A front end calls this when it stops sending a backup.
@@ -52,7 +62,7 @@ extension Gateway {
             let id = shower.token
             guard state.access.token(named: id) != nil || state.sightings.knows(id),
                 // This member may have been behind when it first saw a new secret.
-                seen.standing != .refused || member.access.token(of: shower.principal) == nil
+                seen.standing != .refused || member.access.token(of: shower.principal, asEtcd: true) == nil
             else { continue }
             let sighting = TokenSighting(
                 from: Array(shower.address.utf8), digest: shower.principal.digest, seen.standing, at: seen.at)

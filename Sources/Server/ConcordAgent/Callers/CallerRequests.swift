@@ -30,9 +30,10 @@ final class CallerRequests {
         waitsMax = AgentLimits.waitsMax(among: ports.connectionsMax)
     }
 
-    /// Returns the token of anonymous callers. Answers are repeated only to the token that got them.
+    /// Returns the token of anonymous callers. Answers are repeated only to the token that got them, whichever its secret.
     func anonymousToken() -> String? {
-        if exchange(&lentToken, with: agent.anonymousToken) != lentToken { lookups.forget() }
+        let former = exchange(&lentToken, with: agent.anonymousToken)
+        if former != lentToken, !TokenText.haveSameID(former, lentToken) { lookups.forget() }
         return lentToken
     }
 

@@ -118,6 +118,17 @@ extension Tool {
     private func rotate(_ id: String, to secret: String) async throws(ConcordError) -> ExitCode {
         let path = "tokens/\(URLComponent.encoded(id))"
         let rotation = RotationRequest(overlap: parsed[AccessDeclaration.overlap], secret: secret)
+        // Without an overlap, the point is to shut somebody out.
+        if !parsed[AccessDeclaration.force],
+            DurationText.milliseconds(ArraySlice(parsed[AccessDeclaration.overlap].utf8)) != 0,
+            let known = try? await client.accessRequest(TokenDocument.self, "GET", path),
+            let users = known.previousUsers,
+            known.previousUsedAgoMilliseconds ?? .max < AccessDeclaration.recentUseMilliseconds
+        {
+            return fail(
+                "this would lock out \(Tool.sanitized(users.joined(separator: ", "))), which have yet to follow the last rotation; "
+                    + "give them the present secret first, or add '--force'")
+        }
         do throws(ConcordError) {
             let ended = try await changeAccess("POST", path + "/rotate", JSONDocument.encode(rotation))
             guard ended == .success, !isJSON else { return ended }

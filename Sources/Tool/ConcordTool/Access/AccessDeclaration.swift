@@ -27,6 +27,9 @@ enum AccessDeclaration {
     static let trustEarlier = Switch(
         "trust-earlier", help: "Also accept certificates from before a token for their name ended.")
     static let overlap = Flag("overlap", duration, default: "24h", help: "How long the old secret remains valid.")
+    /// An old secret that has been used this recently needs `force`.
+    static let recentUseMilliseconds: UInt64 = 3_600_000
+    static let force = Switch("force", help: "Also rotate while programs still use the secret before the present one.")
     static let from = OptionalFlag(
         "from", .path(), help: "Take the secret from this token file instead of making one, as after a restore.")
     static let out = OptionalFlag(
@@ -77,7 +80,7 @@ enum AccessDeclaration {
                 examples: [.init("token update billing --ttl 90d", "Extend a token")]),
             CommandDeclaration(
                 "rotate", summary: "Gives a token a new secret. Its roles, expiry and leases remain.", arguments: [id],
-                flags: [overlap, from, out],
+                flags: [overlap, force, from, out],
                 examples: [.init("token rotate billing -o billing.token", "Replace the file")]),
             CommandDeclaration(
                 "revoke", summary: "Revokes a token.", arguments: [id],

@@ -2155,6 +2155,7 @@ paths:
                   agent: {$ref: "#/components/schemas/AgentCondition"}
                   unreached: {type: string, description: The name of a silent machine.}
                   since: {type: integer, description: When its silence began on the cluster clock.}
+                  retracted: {type: boolean, description: The witness reaches that machine again.}
             example: [{service: web, id: web1, check: up, status: passing}]
       responses:
         "200":

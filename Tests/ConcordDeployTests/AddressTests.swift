@@ -55,6 +55,13 @@ import Testing
         #expect(cluster["prometheus.yml"]?.hasSuffix("- targets: [own]\n") == true)
     }
 
+    @Test func `a move that is repeated restarts only those that have yet to move`() throws {
+        var cluster = try Rehearsal()
+        try cluster.run(.move([moves[0]]))
+        cluster.changeCluster { $0.members[0].url = "https://10.0.1.1:7400" }
+        #expect(try cluster.plan(.move(moves)).first == .next(.moveOne(moves[1])))
+    }
+
     @Test func `a member that has yet to join, and the backups, follow a move`() throws {
         var cluster = try Rehearsal()
         try cluster.run(.backUp("b", target: "/mnt", recipient: nil))

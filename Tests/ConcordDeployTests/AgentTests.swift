@@ -20,7 +20,10 @@ import Testing
         var cluster = try fleet()
         #expect(try cluster.run(.agent(["web1", "a"])).calls == ["web1 package", "web1 agent", "a agent"])
         cluster.change("web1") {
-            #expect($0.files.keys.sorted() == [".installed.agent.env", "agent.env", "agent.token", "ca.crt"])
+            #expect(
+                $0.files.keys.sorted() == [
+                    ".installed.agent.env", ".installed.agent.ids", "agent.env", "agent.token", "ca.crt",
+                ])
         }
     }
 
@@ -52,6 +55,37 @@ import Testing
         #expect(cluster.installed("agent.env", on: "web1")?.contains("gone") == false)
         #expect(cluster.installed("agent.env", on: "web1")?.contains("CONCORD_AGENT_NAME=www\n") == true)
         #expect(cluster.installed("agent.token", on: "web1") == Self.token("web1", "3"))
+    }
+
+    @Test func `a token with a new id replaces the one that was installed`() throws {
+        var cluster = try fleet()
+        try cluster.run(.agent(["web1"]))
+        cluster["agent.token"] = Self.token("successor", "2")
+        try cluster.run(.agent(["web1"]))
+        #expect(cluster.installed("agent.token", on: "web1") == Self.token("successor", "2"))
+    }
+
+    @Test func `a directory that has lost the agents' files takes nothing from them`() throws {
+        var cluster = try fleet()
+        try cluster.run(.agent(["web1"]))
+        cluster["agent.env"]? += "CONCORD_AGENT_TTL=20s\n"
+        try cluster.run(.agent(["web1"]))
+        let before = ["agent.env", "agent.token"].map { cluster.installed($0, on: "web1") }
+        (cluster["agent.env"], cluster["agent.token"]) = (nil, nil)
+        try cluster.run(.agent(["web1"]))
+        #expect(["agent.env", "agent.token"].map { cluster.installed($0, on: "web1") } == before)
+    }
+
+    @Test func `a directory whose members are gone changes no agent`() throws {
+        var cluster = try fleet()
+        cluster.facts.cluster = .failed("nobody answers")
+        #expect(cluster.refusal(.agent(["web1"])).contains("may be outdated"))
+    }
+
+    @Test func `the authorities are not replaced without a member`() throws {
+        var cluster = try fleet()
+        cluster["c.env"] = nil
+        #expect(cluster.refusal(.authorities(.add, agents: [], isForced: false)).contains("c would be left out"))
     }
 
     @Test func `no agent gets a token that the cluster refuses`() throws {

@@ -80,6 +80,7 @@ package struct AgentCore {
         case .recalled(let kept):
             memory = kept
             reconciler.recall(kept, desk.settings)
+            if kept.isOfThisBoot(desk.settings) { witness.recall(kept.acquaintances) }
             desk.effects.members = kept.members(for: desk.settings)
         case .given(let members):
             desk.settings.members = members
@@ -106,7 +107,7 @@ package struct AgentCore {
         guard let view = reconciler.view else { return }
         let present = AgentMemory(
             desk.settings, view, registrations: reconciler.remembered.lapsing,
-            failures: reconciler.reported.keptFailures)
+            failures: reconciler.reported.keptFailures, acquaintances: witness.acquaintances)
         if exchange(&memory, with: present) != present { desk.effects.memory = present }
     }
 
@@ -130,7 +131,11 @@ package struct AgentCore {
             }
             deadline = min(deadline, reconciler.checks.nextDeadline)
         }
-        if memory?.failures ?? [] != reconciler.reported.keptFailures { remember() }
+        if let memory,
+            memory.failures != reconciler.reported.keptFailures || memory.acquaintances != witness.acquaintances
+        {
+            remember()
+        }
         desk.effects.nextDeadline = deadline
         return exchange(&desk.effects, with: AgentEffects())
     }

@@ -12,13 +12,15 @@ package struct AgentMemory: Equatable, Sendable {
     private let given: [String]
     private let named: [String]
     let address: String
-    private let registrations: [RememberedRegistration]
+    let registrations: [RememberedRegistration]
     let failures: [ReportedChecks.KeptFailure]
+    let acquaintances: [Witness.Target: Witness.Reach]
 
     init(
         _ settings: AgentCore.Settings, _ view: MachineView, registrations: [RememberedRegistration],
-        failures: [ReportedChecks.KeptFailure]
+        failures: [ReportedChecks.KeptFailure], acquaintances: [Witness.Target: Witness.Reach]
     ) {
+        self.acquaintances = acquaintances
         self.failures = failures
         name = settings.name
         boot = settings.identity.boot
@@ -31,13 +33,9 @@ package struct AgentMemory: Equatable, Sendable {
     /// Other `--members` may be those of another cluster.
     func members(for settings: AgentCore.Settings) -> [String] { given == settings.members ? named : [] }
 
-    /// No program outlives a boot.
-    func registrations(for settings: AgentCore.Settings) -> [RememberedRegistration] {
-        name == settings.name && boot == settings.identity.boot ? registrations : []
-    }
-
-    func failures(for settings: AgentCore.Settings) -> [ReportedChecks.KeptFailure] {
-        name == settings.name && boot == settings.identity.boot ? failures : []
+    /// No program outlives a boot, and the network may have changed during one.
+    func isOfThisBoot(_ settings: AgentCore.Settings) -> Bool {
+        name == settings.name && boot == settings.identity.boot
     }
 
     package var encoded: [UInt8] {
@@ -63,6 +61,14 @@ package struct AgentMemory: Equatable, Sendable {
         for one in failures {
             for part in [one.name.instance.service, one.name.instance.id] { writer.writeBytes(part) }
             for text in [one.name.check, one.reporter.token ?? "", one.reason] { writer.writeString(text) }
+        }
+        writer.write(UInt32(acquaintances.count))
+        for (target, reach) in acquaintances.sorted(by: {
+            ($0.key.address, $0.key.port) < ($1.key.address, $1.key.port)
+        }) {
+            writer.writeString(target.address)
+            writer.write(target.port)
+            writer.write(reach.rawValue)
         }
         writer.write(SipHash128.hash(writer.bytes))
         return writer.bytes
@@ -106,6 +112,12 @@ package struct AgentMemory: Equatable, Sendable {
                     reason: try reader.readString(limit: limit)))
         }
         self.failures = failures
+        var acquaintances: [Witness.Target: Witness.Reach] = [:]
+        for _ in 0..<(try reader.readCount(limit: limit, bytesEach: 7)) {
+            let target = Witness.Target(address: try reader.readString(limit: limit), port: try reader.readUInt16())
+            acquaintances[target] = Witness.Reach(rawValue: try reader.readUInt8())
+        }
+        self.acquaintances = acquaintances
         guard reader.remaining == 16, try reader.readUInt128() == SipHash128.hash(Array(bytes.dropLast(16))) else {
             throw .invalid
         }

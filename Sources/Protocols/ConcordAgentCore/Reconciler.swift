@@ -74,8 +74,9 @@ struct Reconciler {
 
     mutating func recall(_ memory: AgentMemory, _ settings: AgentCore.Settings) {
         address = memory.address
-        for registration in memory.registrations(for: settings) { remembered.add(registration) }
-        reported.recall(memory.failures(for: settings))
+        guard memory.isOfThisBoot(settings) else { return }
+        for registration in memory.registrations { remembered.add(registration) }
+        reported.recall(memory.failures)
     }
 
     /// Another token may have the rights that the last one lacked.

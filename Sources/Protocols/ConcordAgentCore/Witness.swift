@@ -10,12 +10,17 @@ import ConcordText
 /// Invariant: reads of the neighbours and rounds of probes alternate. So between two failed rounds the agent has reached
 /// the members, and was not merely cut off itself.
 struct Witness {
-    private struct Target: Hashable {
+    struct Target: Hashable, Sendable {
         let address: String
         let port: UInt16
     }
 
-    private enum Reach: Comparable { case nothing, refusal, connection }
+    /// Raw values are stored on disk.
+    enum Reach: UInt8, Comparable, Sendable {
+        case nothing, refusal, connection
+
+        static func < (one: Reach, other: Reach) -> Bool { one.rawValue < other.rawValue }
+    }
 
     private struct Record {
         /// What the target has given while its machine was alive.
@@ -30,12 +35,17 @@ struct Witness {
     var isBesideMember: Bool?
     private var fleet: MachineView.Fleet?
     private var neighbours: [Neighbour] = []
+    /// Those that its word has unlisted, and that the members therefore name no more, with the end of their grace.
+    private var accused: [(neighbour: Neighbour, until: UInt64)] = []
     private var records: [Target: Record] = [:]
+    /// What each target usually gives, for the agent's next start.
+    private(set) var acquaintances: [Target: Reach] = [:]
     private var probes: [ProbeID: Target] = [:]
     /// These lie above the ids of the machine's checks.
     private var lastProbe: UInt64 = 1 << 62
-    /// The silent neighbours that the last round did not reach, and those that the one before did not reach either.
+    /// The silent neighbours that the last round did not reach.
     private var suspects: [MachineSilence] = []
+    /// Those that the one before did not reach either, and the accused that the last round has reached.
     private var unreached: [MachineSilence] = []
     private var call: (id: AgentCall.ID, isRead: Bool)?
     /// `nil` before the first read.
@@ -68,6 +78,11 @@ struct Witness {
         }
     }
 
+    mutating func recall(_ kept: [Target: Reach]) {
+        acquaintances = kept
+        records = kept.mapValues { Record(usual: $0) }
+    }
+
     /// What was found before the agent lost the members says nothing.
     mutating func lapse() { (suspects, unreached) = ([], []) }
 
@@ -84,6 +99,8 @@ struct Witness {
         neighbours = read.filter {
             AddressLiteral.addressBytes($0.address) != nil && !ProbeAllowList.isLoopback($0.address)
         }
+        accused.removeAll { one in one.until <= desk.now || read.contains { $0.name == one.neighbour.name } }
+        neighbours += accused.map(\.neighbour)
         beginRound(&desk)
     }
 
@@ -129,17 +146,27 @@ struct Witness {
     }
 
     private mutating func endRound(_ desk: Desk) {
-        var failed: [MachineSilence] = []
+        var (failed, reached) = ([MachineSilence](), [MachineSilence]())
         for neighbour in neighbours {
-            guard let silence = neighbour.silence else {
+            guard var silence = neighbour.silence else {
                 for target in targets(of: neighbour) { learn(target, now: desk.now) }
                 continue
             }
             let known = targets(of: neighbour).compactMap { records[$0] }.filter { $0.usual != .nothing }
+            guard !accused.contains(where: { $0.neighbour == neighbour }) else {
+                silence.isReached = known.allSatisfy { $0.latest ?? .nothing >= $0.usual }
+                if silence.isReached { reached.append(silence) }
+                continue
+            }
             if !known.isEmpty, known.allSatisfy({ $0.latest ?? $0.usual < $0.usual }) { failed.append(silence) }
         }
         unreached = failed.filter(suspects.contains)
         suspects = failed.filter { !unreached.contains($0) }
+        for neighbour in neighbours where neighbour.silence.map(unreached.contains) == true {
+            accused.append((neighbour, desk.now + HealthLimits.panicGraceMilliseconds))
+        }
+        unreached = Array((unreached + reached).prefix(MachineLimits.neighboursMax))
+        acquaintances = records.mapValues(\.usual).filter { $0.value != .nothing }
         if !suspects.isEmpty { readAt = desk.now + AgentLimits.retryMilliseconds }
     }
 

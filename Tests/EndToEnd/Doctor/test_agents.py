@@ -12,10 +12,11 @@ def main() -> None:
     rights = ["services:admin:/@machines/", "leases:write"]
     secure.add_token("agent", ",".join(rights))
     Path("services").mkdir()
-    agent = Process("agent", [
+    words = [
         PROGRAMS / "concordd", "agent", "--members", urls(secure.members), "--name", "web", "--ttl", "2s", "--tls-ca",
         "pki/ca.crt", "--token-file", "agent.token", "--listen", f"127.0.0.1:{free_port()}", "--consul-listen", "off",
-        "--dns-listen", "off", "--services", "services"])
+        "--dns-listen", "off", "--services", "services"]
+    agent = Process("agent", words)
     until(lambda: "alive" in secure.type("machines", "list"), "the machine is attached")
     check("The cluster is healthy" in secure.type("doctor"), "a living agent is a finding")
     said = concord("doctor", "--socket", secure.members[0].admin_socket)
@@ -37,3 +38,11 @@ def main() -> None:
     with curing(secure.findings, "old_secret_used", "127.0.0.1", "new secret"):
         Path("rotated.token").replace("agent.token")
     print("an agent that has yet to follow a rotation is a finding")
+    Path("services/web.json").write_text('{"service": "web", "port": 1}')
+    agent.signal(signal.SIGHUP)
+    until(lambda: "web" in secure.type("service", "list"), "the service is registered")
+    agent.signal(signal.SIGTERM)
+    with curing(secure.findings, "machines_stopped", "The service web has no other"):
+        secure.type("doctor", code=1)
+        Process("agent", words)
+    print("an agent that does not return from a restart is a finding")

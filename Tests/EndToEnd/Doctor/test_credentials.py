@@ -77,6 +77,12 @@ def try_backups(secure: Cluster) -> None:
     with curing(secure.findings, "backup_failed", "could not be copied"):
         check(run_job(CONCORD_BACKUP_COPY="true") == 0, "the job has failed")
     until(lambda: gauge(secure.members[0], "concord_backup_timestamp_seconds") >= began, "the backup's time is known")
+    for mounted in "disk", "disk/share":
+        Path(mounted).mkdir()
+        run("mount", "-t", "tmpfs", "tmpfs", mounted)
+    check(run_job(CONCORD_BACKUP_TARGET="disk/share") == 0, "the job has failed with its share")
+    run("umount", "disk/share")
+    check(run_job(CONCORD_BACKUP_TARGET="disk/share") == 1, "the job takes the disk below its share for that")
     check(run_job(CONCORD_BACKUP_EVERY="daily") == 2, "the job takes a word for its period")
     secure.finds("backup_failed", "settings")
     check(run_job(CONCORD_BACKUP_EVERY="1s") == 0, "the job has failed")

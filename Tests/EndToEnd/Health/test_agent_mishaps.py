@@ -11,7 +11,7 @@ from machines import CONSUL, NATIVE, Machine, cut_off, secure_cluster, token
 from support import CALM, Service, becomes, stays
 
 LAPSING = {"lease": "none", "address": "192.0.2.1", "port": 1, "remove_after": "1h",
-           "checks": [{"name": "up", "ttl": "1h", "status": "passing"}]}
+           "checks": [{"name": "up", "report": True, "ttl": "1h", "status": "passing"}]}
 
 
 def with_file(machine: Machine, document: object) -> Machine:

@@ -3,7 +3,7 @@ import contextlib
 import time
 from collections.abc import Iterator, Sequence
 
-from launcher import Member, check, equal, run
+from launcher import Member, Process, check, equal, run
 from machines import NATIVE, Machine, cut_off, secure_cluster
 from support import Service, becomes, stays
 
@@ -23,8 +23,11 @@ def without_members(machines: Sequence[Machine], members: Sequence[Member]) -> I
     change("del")
 
 
+SERVERS: dict[str, Process] = {}
+
+
 def serving(machine: Machine) -> Machine:
-    machine.start().serve(8000, "0.0.0.0")
+    SERVERS[machine.name] = machine.start().serve(8000, "0.0.0.0")
     body = {"lease": "none", "address": machine.host, "port": 8000, "remove_after": "2s",
             "checks": [{"name": "up", "tcp": "127.0.0.1:8000", "interval": "1s"}]}
     equal(machine.ask("PUT", f"{NATIVE}/v1/services/web/{machine.name}", body).status, 201, "a registration")
@@ -64,4 +67,21 @@ def apart() -> None:
     print(f"two of three machines died, and the third had them unlisted after {taken:.0f} s")
 
 
-CASES = [apart, beside_member]
+def restarts() -> None:
+    """The witness restarts when the others fall silent, and later a service does."""
+    members = secure_cluster()
+    web = Service(members[0])
+    machines = [serving(Machine(f"m{number}", 10 + number, members, "--state", f"m{number}.state"))
+                for number in range(3)]
+    becomes(web.listed, ["m0", "m1", "m2"], "the list")
+    time.sleep(ACQUAINTANCE_SECONDS)
+    with without_members(machines[1:], members):
+        machines[0].process.kill()
+        SERVERS["m1"].kill()
+        machines[0].start()
+        becomes(web.listed, ["m0", "m2"], "the list without the service that is down", 45)
+        machines[1].serve(8000, "0.0.0.0")
+        becomes(web.listed, ["m0", "m1", "m2"], "the list after the service's return")
+
+
+CASES = [apart, beside_member, restarts]

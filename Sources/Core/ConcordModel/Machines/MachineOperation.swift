@@ -91,18 +91,20 @@ extension MachineOperation {
             writer.write(condition, limit: MachineLimits.conditionBytesMax)
         case .witness(let name, let unreached):
             precondition(unreached.count <= MachineLimits.neighboursMax, "too many machines to encode")
-            writer.write(UInt16(0))
+            let retracts = unreached.contains(where: \.isReached)
+            writer.write(UInt16(retracts ? 1 : 0))
             writer.write(name, limit: MachineLimits.nameBytesMax)
             writer.write(UInt32(unreached.count))
             for silence in unreached {
                 writer.write(silence.name, limit: MachineLimits.nameBytesMax)
                 writer.write(silence.since)
+                if retracts { writer.write(silence.isReached) }
             }
         }
     }
 
     init(kind: UInt8, decoding reader: inout ByteReader) throws(ByteError) {
-        let flags = try Operation.readFlags(&reader, known: kind == 96 ? 3 : kind < 99 ? 1 : 0)
+        let flags = try Operation.readFlags(&reader, known: kind == 96 ? 3 : kind == 99 ? 0 : 1)
         let hasMore = flags & 1 != 0
         switch kind {
         case 96:
@@ -137,8 +139,11 @@ extension MachineOperation {
             let name = try reader.readMachineName()
             var unreached: [MachineSilence] = []
             for _ in 0..<(try reader.readCount(limit: MachineLimits.neighboursMax, bytesEach: 13)) {
-                unreached.append(MachineSilence(of: try reader.readMachineName(), since: try reader.readUInt64()))
+                var silence = MachineSilence(of: try reader.readMachineName(), since: try reader.readUInt64())
+                if hasMore { silence.isReached = try reader.readBool() }
+                unreached.append(silence)
             }
+            guard hasMore == unreached.contains(where: \.isReached) else { throw .invalid }
             self = .witness(machine: name, unreached: unreached)
         default: throw .invalid
         }

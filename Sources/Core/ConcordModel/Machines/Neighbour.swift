@@ -22,6 +22,8 @@ package struct MachineSilence: Equatable, Sendable {
     package var name: [UInt8]
     /// When its lease ended, on the cluster clock.
     package var since: UInt64
+    /// Whether a witness takes its word back, because it reaches the machine again.
+    package var isReached = false
 
     package init(of name: [UInt8], since: UInt64) {
         self.name = name

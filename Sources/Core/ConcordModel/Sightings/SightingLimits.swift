@@ -15,6 +15,8 @@ package enum SightingLimits {
     /// An old or refused secret counts for this long at an address that also shows the present one, since that may
     /// come from another program.
     static let sharedAddressMilliseconds: UInt64 = 300_000
-    /// A refusal counts for this long at any other address.
-    static let refusalMilliseconds: UInt64 = 3_600_000
+    /// A refusal counts for this long at any other address, whose programs may have taken another token.
+    static let refusalMilliseconds: UInt64 = 600_000
+    /// An old or refused secret keeps its place from a present one for this long.
+    static let placeMilliseconds: UInt64 = 3_600_000
 }

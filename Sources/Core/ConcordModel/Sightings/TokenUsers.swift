@@ -104,7 +104,7 @@ package struct TokenUsers: Equatable, Sendable {
         let spare = sightings.indices.filter {
             seen.at.reduced(by: sightings[$0].at) >= 2 * SightingLimits.useMilliseconds
                 && (seen.standing != .current || sightings[$0].standing == .current
-                    || seen.at.reduced(by: sightings[$0].at) >= SightingLimits.refusalMilliseconds)
+                    || seen.at.reduced(by: sightings[$0].at) >= SightingLimits.placeMilliseconds)
                 || seen.standing != .current && sightings[$0].standing == .current
         }
         guard let oldest = spare.min(by: { sightings[$0].at < sightings[$1].at }) else { return false }

@@ -67,6 +67,12 @@ extension StateMachine {
         try tree.decodeNodes(startingWith: ConsulSpace.machine.stored([]), &budget, \.machine)
     }
 
+    /// The services that have an instance on a machine.
+    package func services(on machine: [UInt8]) -> [[UInt8]] {
+        tree.services.instances(on: machine).compactMap { ServiceInstanceKey($0) }.filter { !$0.isNodeCheck }.map(
+            \.service)
+    }
+
     package var machinesCount: UInt64 { count(startingWith: ConsulSpace.machine.stored([])) }
 
     func count(startingWith prefix: [UInt8]) -> UInt64 {

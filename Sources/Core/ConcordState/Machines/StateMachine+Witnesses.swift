@@ -55,7 +55,7 @@ extension StateMachine {
             silentSince: stored.lease == nil ? stored.changedAt : nil)
     }
 
-    /// Ends the grace of the machines' instances. Only the leader's own confirmation lets `remove_after` count.
+    /// Ends the grace of the machines' instances, or gives back what is left of it. Only the leader's own confirmation lets `remove_after` count.
     mutating func takeWord(of witness: [UInt8], about unreached: [MachineSilence], _ change: ChangeContext)
         throws(RefusalError)
     {
@@ -64,8 +64,16 @@ extension StateMachine {
             guard let stored = machine(named: silence.name), stored.lease == nil, stored.changedAt == silence.since
             else { continue }
             for key in tree.services.instances(on: silence.name) {
-                guard var instance = instance(at: key), instance.value.health?.unreachableSince != nil else { continue }
-                instance.value.health?.unreachableSince = nil
+                guard var instance = instance(at: key), let health = instance.value.health else { continue }
+                if silence.isReached {
+                    guard health.unreachableSince == nil, health.status == .unreachable, !health.isGone,
+                        stored.departure == nil, health.silentSince == silence.since,
+                        clock < silence.since + HealthLimits.panicGraceMilliseconds
+                    else { continue }
+                } else if health.unreachableSince == nil {
+                    continue
+                }
+                instance.value.health?.unreachableSince = silence.isReached ? silence.since : nil
                 rewrite(instance, change)
             }
         }

@@ -59,6 +59,7 @@ package struct MachineReportDocument: Codable, Equatable, Sendable {
     private var agent: AgentCondition?
     private var unreached: String?
     private var since: UInt64?
+    private var retracted: Bool?
 
     package static func body(of content: Content) -> [UInt8] {
         func entry(_ instance: ServiceInstanceKey) -> Self {
@@ -79,7 +80,11 @@ package struct MachineReportDocument: Codable, Equatable, Sendable {
         case .condition(let condition): return JSONDocument.encode([Self(agent: condition)])
         case .unreached(let silences):
             return JSONDocument.encode(
-                silences.map { Self(unreached: String(decoding: $0.name, as: UTF8.self), since: $0.since) })
+                silences.map {
+                    Self(
+                        unreached: String(decoding: $0.name, as: UTF8.self), since: $0.since,
+                        retracted: $0.isReached ? true : nil)
+                })
         }
     }
 
@@ -106,7 +111,9 @@ package struct MachineReportDocument: Codable, Equatable, Sendable {
                     .invalidRequest,
                     "a witness names up to \(MachineLimits.neighboursMax) machines, each with unreached and since")
             }
-            return MachineSilence(of: Array(name), since: since)
+            var silence = MachineSilence(of: Array(name), since: since)
+            silence.isReached = entry.retracted == true
+            return silence
         }
     }
 

@@ -81,7 +81,9 @@ package final class AuditRecord: Sendable {
                 + (checked?.instances ?? []).map { "\($0.key.text) checked" }
         case .service(.machine(.depart(_, let departure, _))): return [departure.name]
         case .service(.machine(.witness(_, let unreached))):
-            return unreached.map { "\(String(decoding: $0.name, as: UTF8.self)) unreached" }
+            return unreached.map {
+                "\(String(decoding: $0.name, as: UTF8.self)) \($0.isReached ? "reached" : "unreached")"
+            }
         case .access(.initialize(let id, _, let start)): return ["\(start) \(String(decoding: id, as: UTF8.self))"]
         case .access(.setRole(let role)): return role.rights.map(\.text)
         case .access(.createToken(_, .certificate(let name), let settings)):

@@ -6,9 +6,29 @@ package import ConcordState
 extension MemberFault {
     /// This decodes every machine, so it should run beside the event loop.
     package static func ofMachines(in state: StateMachine, wallMilliseconds: UInt64) -> [MemberFault] {
-        let present = state.machines.filter { $0.departure == nil }
-        return [silent(among: present), troubled(among: present), expiring(among: present, at: wallMilliseconds)]
-            .compactMap { $0 }
+        let all = state.machines
+        let present = all.filter { $0.departure == nil }
+        return [
+            silent(among: present), stopped(among: all, in: state), troubled(among: present),
+            expiring(among: present, at: wallMilliseconds),
+        ].compactMap { $0 }
+    }
+
+    /// An agent that cannot return after a restart looks like one that is meant to stay away.
+    private static func stopped(among all: [StoredMachine], in state: StateMachine) -> MemberFault? {
+        let services = all.filter { $0.departure == .stopped && $0.lease == nil }
+            .map { state.services(on: $0.machine.name) }.filter { !$0.isEmpty }
+        guard !services.isEmpty, case .coordination(.services(let views)) = state.answer(.coordination(.services))
+        else { return nil }
+        let affected = Set(services.joined())
+        let lost = views.first { $0.instancesCount == 0 && affected.contains($0.name) }
+        return MemberFault(
+            "machines_stopped", lost == nil ? .notice : .warning, subject: "",
+            "The agents of \(services.count) of \(all.count) machines have stopped and not returned, so their instances are unlisted."
+                + (lost.map { " The service \(String(decoding: $0.name, as: UTF8.self)) has no other." } ?? ""),
+            advice:
+                "'concord machines list' names them. Start each, or read in its log why it cannot return. Use 'concord machines "
+                + "leave NAME' for one that is gone.")
     }
 
     /// A few machines of a large fleet are always down. If half of them are, the cause is probably a common one.

@@ -68,7 +68,10 @@ extension LogDump {
             writeText("agent", condition, into: &writer)
         case .witness(_, let unreached):
             begin("machine_witness")
-            writeList("unreached", unreached, into: &writer) { $1.writeJSONStringLossy($0.name) }
+            writeList("unreached", unreached.filter { !$0.isReached }, into: &writer) {
+                $1.writeJSONStringLossy($0.name)
+            }
+            writeList("reached", unreached.filter(\.isReached), into: &writer) { $1.writeJSONStringLossy($0.name) }
         }
     }
 

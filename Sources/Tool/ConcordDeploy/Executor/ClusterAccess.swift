@@ -37,8 +37,9 @@ final class ClusterAccess: Sendable {
         guard let list = JSONDocument.decodeReply(MachineListDocument.self, from: reply.body) else {
             throw DeployFailure("the cluster's list of machines cannot be read")
         }
-        let alive = list.machines.filter { $0.status == "alive" && $0.departure == nil }
-        return Dictionary(alive.map { ($0.name, $0.agent?.members ?? []) }) { $1 }
+        return Dictionary(list.machines.filter { $0.departure != "left" }.map { ($0.name, $0.agent?.members ?? []) }) {
+            $1
+        }
     }
 
     // MARK: Members

@@ -29,7 +29,7 @@ package struct DeployFacts: Sendable {
     package var directory: AdminDirectory
     package var machines: [String: MachineAnswer] = [:]
     package var cluster: ClusterAnswer?
-    /// The machines that are alive, with the members that each one's agent was given.
+    /// The machines that have not left, with the members that each one's agent was given.
     package var agents: [String: [String]]?
     /// The answers to `hasData`, `isReady`, `hasToken` and `isAuthority`.
     package var truths: [DeployQuestion: Bool] = [:]

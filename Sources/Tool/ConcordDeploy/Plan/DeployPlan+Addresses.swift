@@ -15,8 +15,14 @@ extension DeployPlan {
                 throw .refused("\(other) has the address \(new.host)")
             }
         }
-        if case .found = try clusterAnswer() {
-            steps += moves.map { .next(.moveOne($0.entry)) }
+        if case .found(let cluster) = try clusterAnswer() {
+            // Those that an earlier run has moved need no restart, for which the cluster may have no voter to spare.
+            let due = moves.filter { new in
+                guard let member = listed(new.name, in: cluster), !member.isSilent else { return true }
+                return member.url?.contains("//\(HostAndPort(host: new.host, port: 0).description.dropLast())") != true
+                    || (try? peerAddress(of: new.name).host) != new.host
+            }
+            steps += due.map { .next(.moveOne($0.entry)) }
         } else {
             try moveTogether(moves, keepsQuorum: false)
         }

@@ -6,22 +6,20 @@ import ConcordText
 extension DeployPlan {
     /// The directory's agent.env as a machine has last got it, to tell what was set on the machine itself.
     static let installedAgentSettings = ".installed.agent.env"
+    /// The ids of the directory's tokens that a machine has got, to tell them from tokens of its own.
+    private static let installedTokenIDs = ".installed.agent.ids"
     static let agentTokens = ["agent.token", "anonymous.token"]
     /// Where the unit puts its copies of the tokens.
     private static let credentials = "/run/credentials/concord-agent.service"
 
     mutating func installAgents(_ machines: [String]) throws(DeployStop) {
-        if directory.files["agent.env"] == nil {
-            let settings = SettingsFile([
-                "CONCORD_AGENT_MEMBERS": try endpoints(of: names), "CONCORD_AGENT_TLS_CA": "/etc/concord/ca.crt",
-                "CONCORD_AGENT_TOKEN_FILE": "\(Self.credentials)/agent.token",
-                "CONCORD_AGENT_SERVICES": "/etc/concord/services",
-            ])
-            write("agent.env", settings.bytes)
-            steps.append(.say("wrote agent.env"))
+        for name in machines { try requireMachineName(name) }
+        // The machines of an older copy's members may all be gone, so that none of them could refuse it.
+        _ = try cluster {
+            .refused("no agent is changed unless the cluster answers, since this directory may be outdated: \($0)")
         }
+        if directory.files["agent.env"] == nil { try writeAgentSettings(like: machines) }
         for name in machines {
-            try requireMachineName(name)
             let machine = try machine(name)
             let (settings, files) = try agentFiles(for: name, machine)
             // A member's package changes only by `upgrade`, which first caps the feature level.
@@ -36,13 +34,29 @@ extension DeployPlan {
         }
     }
 
+    /// A directory that was rebuilt without an agent's machine must not take the shared settings from the others.
+    private mutating func writeAgentSettings(like machines: [String]) throws(DeployStop) {
+        var settings = SettingsFile([
+            "CONCORD_AGENT_MEMBERS": "", "CONCORD_AGENT_TLS_CA": "/etc/concord/ca.crt",
+            "CONCORD_AGENT_TOKEN_FILE": "\(Self.credentials)/agent.token",
+            "CONCORD_AGENT_SERVICES": "/etc/concord/services",
+        ])
+        for name in machines {
+            let installed = try machine(name).settings(of: name, file: Self.installedAgentSettings)
+            if !installed.names.isEmpty { settings = installed }
+        }
+        settings["CONCORD_AGENT_MEMBERS"] = try endpoints(of: names)
+        write("agent.env", settings.bytes)
+        steps.append(.say("wrote agent.env"))
+    }
+
     func awaitAgent(_ name: String, host: String, port: UInt16) throws(DeployStop) {
         guard let reason = try objection(.agentDefect(name, host: host, port: port)) else { return }
         throw .notYet(
             "the agent of \(name) is not ready. 'ssh \(name) journalctl -u concord-agent' shows why.\n\(reason)")
     }
 
-    private func agentFiles(for name: String, _ machine: MachineFacts) throws(DeployStop)
+    private mutating func agentFiles(for name: String, _ machine: MachineFacts) throws(DeployStop)
         -> (settings: SettingsFile, files: [String: [UInt8]])
     {
         guard let authority = directory.files["pki/ca.crt"] else { throw .refused("pki/ca.crt is missing") }
@@ -50,14 +64,23 @@ extension DeployPlan {
             !Self.certificates(in: old).contains(where: Self.certificates(in: authority).contains)
         {
             throw .refusedFor(
-                name, "its agent trusts another cluster. To move it here, delete /etc/concord/{ca.crt,agent.*} there")
+                name,
+                "its agent trusts another cluster, or authorities that have been replaced. To bring it here, delete /etc/concord/{ca.crt,agent.*} there"
+            )
         }
-        var files = ["ca.crt": authority]
+        var files = ["ca.crt": authority, Self.installedTokenIDs: []]
+        let installedIDs = String(decoding: machine.files[Self.installedTokenIDs] ?? [], as: UTF8.self).split(
+            separator: "\n")
         for file in Self.agentTokens {
             // A machine that was given a token of its own keeps it.
             let (own, shared) = (machine.files[file], directory.files[file])
-            let isOwn = Self.tokenID(in: own).map { $0 != Self.tokenID(in: shared) } ?? false
-            files[file] = isOwn ? own : shared
+            let isOwn =
+                Self.tokenID(in: own).map { $0 != Self.tokenID(in: shared) && !installedIDs.contains($0) } ?? false
+            files[file] = isOwn ? own : shared ?? own
+            if isOwn, shared != nil {
+                steps.append(.warn("\(name) keeps its own \(file); delete it there to get this one"))
+            }
+            if !isOwn, let id = Self.tokenID(in: files[file]) { files[Self.installedTokenIDs]? += "\(id)\n".utf8 }
             // A running agent would take the file at once, and be locked out.
             if !isOwn, shared != nil, let defect = try objection(.tokenDefect(file: file)) {
                 throw .refused("the cluster refuses \(file), so no agent gets it: \(defect)")
@@ -94,16 +117,23 @@ extension DeployPlan {
     }
 
     /// An agent reads the members only now and then, so it may not know yet of those that have just joined.
-    func requireNoAgent(dependingOn leaving: ClusterFacts.Member, in cluster: ClusterFacts) throws(DeployStop) {
+    mutating func requireNoAgent(dependingOn leaving: ClusterFacts.Member, in cluster: ClusterFacts) throws(DeployStop)
+    {
         guard let url = leaving.url, cluster.featureLevel >= DeployLimits.featureLevelFloor else { return }
         let staying = cluster.members.filter { $0.id != leaving.id }.compactMap(\.url)
-        let stranded = try known(facts.agents, .agents).filter {
-            $0.value.contains(url) && !$0.value.contains(where: staying.contains)
+        let agents = try known(facts.agents, .agents)
+        let stranded = agents.filter { $0.value.contains(url) && !$0.value.contains(where: staying.contains) }
+        guard stranded.isEmpty else {
+            throw .refused(
+                "\(leaving.name) stays, because the agents of \(Self.abridged(stranded.keys)) were given no other present "
+                    + "member. Run 'concord-deploy agent' for them first, or 'concord machines leave' for those that are gone"
+            )
         }
-        guard !stranded.isEmpty else { return }
-        throw .refused(
-            "\(leaving.name) stays, because the agents of \(Self.abridged(stranded.keys)) were given no other present "
-                + "member. Run 'concord-deploy agent' for them first")
+        guard case let mute = agents.filter(\.value.isEmpty).keys, !mute.isEmpty else { return }
+        steps.append(
+            .warn(
+                "the agents of \(Self.abridged(mute)) do not tell which members they know: run 'concord-deploy agent' for them"
+            ))
     }
 
     static func abridged(_ machines: some Collection<String>) -> String {

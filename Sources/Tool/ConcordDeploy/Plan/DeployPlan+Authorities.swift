@@ -19,6 +19,12 @@ extension DeployPlan {
     mutating func replaceAuthorities(_ step: AuthorityStep, agents: [String], isForced: Bool) throws(DeployStop) {
         for name in agents { try requireMachineName(name) }
         for name in names + agents { _ = try machine(name) }
+        if !isForced, case .found(let cluster) = try clusterAnswer(),
+            let unknown = cluster.members.first(where: { members[$0.name] == nil })
+        {
+            throw .refused(
+                "the member \(unknown.name) would be left out, since \(unknown.name).env is missing: see 'rebuild'")
+        }
         guard Self.stems.allSatisfy({ directory.hasContents("pki/next/\($0).crt") }) else {
             guard step == .add else { throw .refused("there are no new authorities: begin with 'authorities add'") }
             forgetNextAuthorities()

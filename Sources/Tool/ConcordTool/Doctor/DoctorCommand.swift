@@ -49,7 +49,7 @@ extension Tool {
 
     /// The last line, if there is no warning or error. It claims no more than was checked.
     private static func conclusion(_ findings: [DoctorFinding]) -> String {
-        guard findings.allSatisfy({ $0.severity == .notice && $0.id != "not_examined" }) else {
+        guard findings.allSatisfy({ $0.severity == .notice && !["not_examined", "level_held"].contains($0.id) }) else {
             return "Nothing else is wrong in what was examined.\n"
         }
         return

@@ -87,7 +87,7 @@ import Testing
                 .lease(.grant(ttlMilliseconds: 10_000, lock: FirstLock(Key(text: "/l"), value: [1])))
             ), ("register extended checks", .service(.registerWithHealth(instance, extendedRegistration))),
             ("register an extended check through an agent", .consul(.register(extendedThroughAgent))),
-        ] + MachineGoldenTests.operationsOfWitnesses + SightingGoldenTests.operations
+        ] + MachineGoldenTests.operationsOfWitnesses + SightingGoldenTests.operations + [MachineGoldenTests.retraction]
 
     private static let extendedThroughAgent: ConsulRegistration = {
         var registration = ConsulRegistration(node: [0x4E])

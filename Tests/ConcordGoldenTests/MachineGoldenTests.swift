@@ -63,6 +63,12 @@ import Testing
         return ("machine: attach with metadata", .service(.machine(.attach(machine))))
     }
 
+    static var retraction: (name: String, value: Operation) {
+        var silence = MachineSilence(of: [0x4D], since: 258)
+        silence.isReached = true
+        return ("machine: a word taken back", .service(.machine(.witness(machine: [0x4E], unreached: [silence]))))
+    }
+
     static var operationsOfWitnesses: [(name: String, value: Operation)] {
         let all: [(String, MachineOperation)] = [
             ("describe", .describe(machine: [0x4E], lease: LeaseID(2), condition: [0x7B, 0x7D])),

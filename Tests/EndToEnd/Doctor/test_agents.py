@@ -9,7 +9,7 @@ from operated import Cluster
 
 def main() -> None:
     secure = Cluster()
-    rights = ["services:admin:/@machines/", "leases:write"]
+    rights = ["services:admin:/@machines/", "services:write:/web/", "leases:write"]
     secure.add_token("agent", ",".join(rights))
     Path("services").mkdir()
     words = [

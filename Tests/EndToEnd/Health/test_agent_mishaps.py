@@ -31,8 +31,10 @@ def aliases_of_a_node() -> None:
 def removed_check_of_a_file() -> None:
     members = secure_cluster()
     machine = with_file(Machine("m0", 10, members), {
-        "service": {"name": "web", "port": 1}, "check": {"name": "disk", "ttl": "1h", "status": "passing"}})
+        "service": {"name": "web", "port": 1, "address": "0.0.0.0"},
+        "check": {"name": "disk", "ttl": "1h", "status": "passing"}})
     becomes(Service(members[0]).listed, ["web@m0"], "the list")
+    equal(Service(members[0]).instances()["web@m0"]["address"], machine.host, "what a file's wildcard stands for")
     equal(machine.ask("PUT", f"{CONSUL}/v1/agent/check/deregister/disk").status, 400, "the removal of a file's check")
     stays(Service(members[0]).listed, ["web@m0"], "the list", 1)
 

@@ -36,7 +36,9 @@ struct RegistrationReader: Sendable {
 
     /// Reads `PUT /v1/agent/service/register`.
     func agentService(_ fields: Fields) throws(ConsulReply) -> ConsulRegistration {
-        let service = try ServiceReader(fields, nameMember: "Name")
+        var service = try ServiceReader(fields, nameMember: "Name")
+        // Consul takes this from a file, though not from a request. Its author means the machine.
+        if machine?.isFromFile == true, service.hasWildcardAddress { service.address = [] }
         guard !service.name.isEmpty else { throw ConsulReply(400, "Missing service name") }
         var registration = emptyRegistration
         try service.add(to: &registration, nodeAddress: Array(address.utf8), byAgent: true)
@@ -196,7 +198,7 @@ extension ConsulReply {
 private struct ServiceReader {
     let name: [UInt8]
     let id: [UInt8]
-    let address: [UInt8]
+    var address: [UInt8]
     let port: UInt16
     private let tags: [[UInt8]]
     private let meta: GoJSON.Members
@@ -216,6 +218,8 @@ private struct ServiceReader {
         weights = (try given.number("Passing"), try given.number("Warning"))
     }
 
+    var hasWildcardAddress: Bool { ["0.0.0.0", "::", "[::]"].contains(address.text) }
+
     /// The document is that of a native instance, with one more member for what only Consul's API shows.
     func add(to registration: inout ConsulRegistration, nodeAddress: [UInt8], byAgent: Bool) throws(ConsulReply) {
         let hasSidecar = !(try Fields(fields["Connect"], named: "Connect")["SidecarService"].isNull)
@@ -225,7 +229,7 @@ private struct ServiceReader {
         try fields.refuseOtherScopes()
         guard !fields.isSet("SocketPath") else { throw .unsupported("services on a Unix socket") }
         guard !fields.isSet("Ports") else { throw .unsupported("services with several ports") }
-        guard !["0.0.0.0", "::", "[::]"].contains(address.text) else {
+        guard !hasWildcardAddress else {
             throw ConsulReply(byAgent ? 400 : 500, "Invalid service address")
         }
         if !address.isEmpty { try address.checkHost() }

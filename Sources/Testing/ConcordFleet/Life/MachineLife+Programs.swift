@@ -111,9 +111,9 @@ extension MachineLife {
 
     /// - Returns: whether the instance has a check with a known id.
     private func removeCheck(of instance: LifeInstance) throws -> Bool {
-        guard let (name, check) = drawAny(instance.checks.filter { $0.name != DrawnCheck.sharedID }) else {
-            return false
-        }
+        // The removal of a check of the whole machine is refused.
+        let spared = [DrawnCheck.sharedID] + model.machineChecks.map(\.name)
+        guard let (name, check) = drawAny(instance.checks.filter { !spared.contains($0.name) }) else { return false }
         try expect(in: Self.prompt, .anything) {
             model.reports[LifeModel.Report(key: instance.key, name: name, target: check.target)] = .failing
             try ask("PUT /v1/agent/check/deregister/\(name)", for: instance.service)

@@ -15,7 +15,7 @@ extension Years {
                 machine.isBesideMember = kind == .besideMembers
                 if kind == .behindFirewall { machine.obstacle = .unanswered(.unreachable, reason: "") }
             }
-            try restartAgents(of: survivors)
+            try restartAsStrangers(survivors)
         }
         try fleet.awaitWitnesses()
         if kind == .witnesses {
@@ -29,7 +29,7 @@ extension Years {
             for machine in survivors where machine.isBesideMember {
                 machine.obstacle = .unanswered(.unreachable, reason: "")
             }
-            if kind == .newcomers { try restartAgents(of: survivors) }
+            if kind == .newcomers { try restartAsStrangers(survivors) }
             try cluster.pass(fleet.witnessPromise)
         }
         try doctor.expect(["machines_silent"], because: "\(victims.count) of \(count) machines are silent")
@@ -61,7 +61,13 @@ extension Years {
         try cluster.pass(AgentLimits.callMilliseconds + fleet.returnPromise)
     }
 
-    /// Each agent reads its flags again, and forgets whom it has reached.
+    /// Each agent forgets whom it has reached.
+    private func restartAsStrangers(_ machines: ArraySlice<FleetMachine>) throws {
+        for machine in machines { machine.loseMemory() }
+        try restartAgents(of: machines)
+    }
+
+    /// Each agent reads its flags again.
     func restartAgents(of machines: ArraySlice<FleetMachine>) throws {
         for machine in machines {
             machine.killAgent()

@@ -37,15 +37,16 @@ extension DeployPlan {
     /// A directory that was rebuilt without an agent's machine must not take the shared settings from the others.
     private mutating func writeAgentSettings(like machines: [String]) throws(DeployStop) {
         var settings = SettingsFile([
-            "CONCORD_AGENT_MEMBERS": "", "CONCORD_AGENT_TLS_CA": "/etc/concord/ca.crt",
+            "CONCORD_AGENT_MEMBERS": try endpoints(of: names), "CONCORD_AGENT_TLS_CA": "/etc/concord/ca.crt",
             "CONCORD_AGENT_TOKEN_FILE": "\(Self.credentials)/agent.token",
             "CONCORD_AGENT_SERVICES": "/etc/concord/services",
         ])
         for name in machines {
             let installed = try machine(name).settings(of: name, file: Self.installedAgentSettings)
-            if !installed.names.isEmpty { settings = installed }
+            guard !installed.names.isEmpty else { continue }
+            settings = installed
+            settings["CONCORD_AGENT_MEMBERS"] = try endpoints(of: names)
         }
-        settings["CONCORD_AGENT_MEMBERS"] = try endpoints(of: names)
         write("agent.env", settings.bytes)
         steps.append(.say("wrote agent.env"))
     }

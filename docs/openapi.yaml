@@ -4991,6 +4991,7 @@ components:
         expires_in_ms: {type: integer}
         previous_expires_in_ms: {type: integer}
         previous_users: {type: array, items: {type: string}, description: Addresses that have yet to follow a rotation.}
+        previous_users_incomplete: {type: boolean, description: The token has more users than are remembered.}
         used_ago_ms: {type: integer, description: A use that lasts is noted every ten minutes.}
         previous_used_ago_ms: {type: integer, description: The latest use of an old secret.}
         refused_ago_ms: {type: integer}

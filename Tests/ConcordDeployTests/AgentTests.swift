@@ -86,6 +86,7 @@ import Testing
         var cluster = try fleet()
         cluster["c.env"] = nil
         #expect(cluster.refusal(.authorities(.add, agents: [], isForced: false)).contains("c would be left out"))
+        #expect(cluster.refusal(.newSecret).contains("c would be left out"))
     }
 
     @Test func `no agent gets a token that the cluster refuses`() throws {
@@ -129,6 +130,19 @@ import Testing
             #expect((cluster["pki/ca.key"] == "new key") == (trusted != both))
         }
         #expect(!cluster.facts.directory.files.keys.contains { $0.hasPrefix("pki/next/") })
+    }
+
+    @Test func `expired authorities are reset, also on an agent that was away`() throws {
+        var cluster = try fleet()
+        cluster["pki/peer-ca.crt"] = Rehearsal.authorities("old")
+        try cluster.run(.agent(["web1"]))
+        let reset = DeployStage.authorities(.reset, agents: [], isForced: false)
+        #expect(cluster.refusal(reset).hasPrefix("the cluster answers"))
+        try cluster.run(.authorities(.reset, agents: [], isForced: true))
+        try cluster.run(.agent(["web1"]))
+        for (file, name) in [("ca.crt", "web1"), ("tls/peer-ca.crt", "c")] {
+            #expect(cluster.installed(file, on: name) == Rehearsal.authorities("new"))
+        }
     }
 
     @Test func `no machine is touched if one is another cluster's, has no token, or is no name`() throws {

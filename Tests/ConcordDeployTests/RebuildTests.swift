@@ -60,6 +60,18 @@ import Testing
         #expect(try older.setting("CONCORD_AUDIT_LOG", of: "c") == "/log")
     }
 
+    @Test func `the agents' members follow again after a rebuild from an agent that lags`() throws {
+        var cluster = try deployed()
+        cluster["agent.token"] = "token"
+        cluster.facts.machines["web1"] = .found(MachineFacts(.empty))
+        cluster.facts.objections[.agentDefect("web1", host: "127.0.0.1", port: 7400)] = ""
+        try cluster.run(.agent(["web1"]))
+        try cluster.run(.move(["a=10.0.1.1"]))
+        var rebuilt = lost(cluster)
+        try rebuilt.run(.rebuild(["b", "web1"]))
+        #expect(rebuilt["agent.env"] == cluster["agent.env"] && cluster["agent.env"]?.contains("10.0.1.1") == true)
+    }
+
     @Test func `a change of the secret that was interrupted goes on`() throws {
         var cluster = try deployed()
         let old = try #require(cluster["cluster.secret"])

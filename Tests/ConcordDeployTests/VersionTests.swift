@@ -50,6 +50,14 @@ import Testing
         #expect(isRefused(older, at: cluster))
     }
 
+    @Test func `a copy from before all members were removed puts nothing back`() throws {
+        var cluster = try Rehearsal()
+        for name in ["a", "b", "c"] {
+            cluster.change(name) { $0 = MachineFacts(.empty, files: $0.files.filter { $0.key.hasSuffix(".crt") }) }
+        }
+        #expect(cluster.refusal(.install([], isForced: false)).hasPrefix("it has been removed"))
+    }
+
     @Test func `a copy from before a removal does not bring the member back`() throws {
         var cluster = try Rehearsal()
         let older = cluster

@@ -35,33 +35,44 @@ import Testing
             return users.add(TokenSighting(from: Array("\(machine)".utf8), digest: digest, standing, at: clock - ago))
         }
 
-        mutating func run(seconds: Int) {
-            for _ in 0..<seconds / 5 {
-                clock += 5000
+        mutating func run(seconds: Int, round: Int = 5) {
+            for _ in 0..<seconds / round {
+                clock += UInt64(round) * 1000
                 let changes = secrets.enumerated().map { show($1, from: $0) }
                 if changes.contains(true) { writesCount += 1 }
             }
         }
     }
 
-    @Test(arguments: [1, 16, 17, 60]) func `a steady fleet of any size causes a write in ten minutes`(_ count: Int) {
+    private static let sizes = [1, 40, SightingLimits.usersMax + 10]
+
+    @Test(arguments: sizes) func `a steady fleet of any size causes a write in ten minutes`(_ count: Int) {
         var fleet = Fleet(of: count)
-        fleet.run(seconds: 3600)
-        #expect(fleet.writesCount == 6)
+        fleet.run(seconds: 1800, round: 200)
+        #expect(fleet.writesCount == 3)
     }
 
-    @Test(arguments: [1, 16, 17, 60]) func `those who have yet to follow are named, until the last has`(_ count: Int) {
+    @Test(arguments: sizes) func `those who have yet to follow are named, until the last has`(_ count: Int) {
         var fleet = Fleet(of: count)
-        fleet.run(seconds: 60)
+        fleet.run(seconds: 5)
         fleet.rotate(to: 2, overlap: 86_400_000)
         #expect(fleet.behind.count == min(count, SightingLimits.usersMax))
-        for machine in (0..<count).map({ $0 * 7 % count }) {
-            fleet.secrets[machine] = 2
+        for remainder in 0..<3 {
+            for machine in stride(from: remainder, to: count, by: 3) { fleet.secrets[machine] = 2 }
             fleet.run(seconds: 10)
-            let truth = fleet.secrets.indices.filter { fleet.secrets[$0] == 1 }
-            #expect(Set(fleet.behind).isSubset(of: truth))
-            #expect(fleet.behind.count == min(truth.count, SightingLimits.usersMax))
+            #expect(fleet.behind == fleet.secrets.indices.filter { fleet.secrets[$0] == 1 })
         }
+    }
+
+    @Test func `a quiet user for which there was no room is named once it is refused`() {
+        var fleet = Fleet(of: SightingLimits.usersMax)
+        fleet.run(seconds: 5)
+        fleet.show(1, from: 999)
+        fleet.rotate(to: 2, overlap: 0)
+        fleet.secrets = fleet.secrets.map { _ in 2 }
+        fleet.run(seconds: 5)
+        fleet.show(1, from: 999)
+        #expect(fleet.users.isCrowded && fleet.lockedOut == [999])
     }
 
     @Test func `a late report from another member does not undo a follower`() {

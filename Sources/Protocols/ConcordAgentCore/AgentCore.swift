@@ -85,7 +85,9 @@ package struct AgentCore {
         case .given(let members):
             desk.settings.members = members
             remember()
-        case .fault(let fault, let text): desk.found[fault] = text
+        case .fault(let fault, let text):
+            if fault == .anonymousToken, text != nil, desk.found[fault] == nil { trials.restart() }
+            desk.found[fault] = text
         case .certificate(let expiry): desk.certificateExpiry = expiry
         case .besideMember(let isBeside): witness.isBesideMember = isBeside
         case .address(let address, let isLocal): keeper.note(address, isLocal: isLocal, &desk)
@@ -119,7 +121,7 @@ package struct AgentCore {
             reconciler.advance(attachment, &desk)
             witness.advance(in: reconciler.view?.fleet, &desk)
             deadline = min(
-                deadline, reconciler.nextDeadline, witness.nextDeadline, trials.advance(reconciler.remembered, &desk))
+                deadline, reconciler.nextDeadline, witness.nextDeadline, trials.advance(reconciler, &desk))
         } else {
             reconciler.reported.expire(now: now)
             witness.lapse()

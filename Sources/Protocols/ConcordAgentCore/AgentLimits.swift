@@ -76,7 +76,7 @@ package enum AgentLimits {
     /// What an agent tells of itself has at most so many URLs and faults.
     static let toldMembersMax = 9
     static let toldFaultsMax = 8
-    /// The tokens of remembered registrations that it tries with each refresh.
+    /// The tokens of files and of remembered registrations that it tries with each refresh.
     static let triedTokensMax = 16
 
     /// A lookup gets its last answer if no member has answered in this time, which resolvers wait for.

@@ -259,6 +259,7 @@ struct Reconciler {
             desk.notify(.deregistrationRefused("\(path) stays as it was in the backup: \(response.complaint)"))
         case .deregister(let key):
             guard isDone || response.status == 404 else {
+                files.noteRefusal(ofRemoving: key, response)
                 return desk.notify(.deregistrationRefused(response.complaint))
             }
             isStale = true

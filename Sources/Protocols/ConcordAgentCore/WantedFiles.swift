@@ -37,7 +37,15 @@ struct WantedFiles {
     /// The reading that has been loaded, and those of its services about which the cluster has yet to say a word.
     private var loaded: (readingsCount: Int, unanswered: Set<ServiceInstanceKey>) = (0, [])
 
-    var faults: [String] { complaints + verdict.refusals }
+    /// Why the cluster has not removed an instance that no file has any more.
+    private var lingering: [ServiceInstanceKey: String] = [:]
+
+    var faults: [String] { complaints + verdict.refusals + lingering.values.sorted() }
+
+    /// The files' own tokens, with the file of each.
+    var ownTokens: [(token: String, file: String)] {
+        filed.services.compactMap { service in service.token.map { ($0, service.file) } }
+    }
 
     var verdict: FilesVerdict {
         FilesVerdict(
@@ -71,6 +79,7 @@ struct WantedFiles {
             }
         }
         surplus = view.instances.filter { !allows($0) }.map(\.key)
+        lingering = lingering.filter { surplus.contains($0.key) }
     }
 
     private mutating func load(_ saved: [SavedFile], _ view: MachineView, _ desk: inout Desk) {
@@ -147,6 +156,14 @@ struct WantedFiles {
     }
 
     mutating func deregistered(_ key: ServiceInstanceKey) { everFiled.remove(key) }
+
+    /// A file's token may have ended with its service, so the agent then tries its own.
+    mutating func noteRefusal(ofRemoving key: ServiceInstanceKey, _ response: ServiceResponse) {
+        guard !response.isTransient else { return }
+        guard tokens.removeValue(forKey: key) == nil else { return surplus.append(key) }
+        lingering[key] =
+            "\(String(decoding: key.path, as: UTF8.self)) is in no file, and cannot be removed: \(response.explanation)"
+    }
 
     func token(of key: ServiceInstanceKey) -> String? { tokens[key] }
 }

@@ -9,8 +9,9 @@ package enum DeployCommand {
     private static let machines = RepeatedArgument("MACHINE", isRequired: true, help: "The names for ssh.")
     private static let agents = RepeatedArgument("MACHINE", isRequired: false, help: "The machines with agents.")
     private static let step = Argument(
-        "STEP", ValueParser(placeholder: "STEP", expectation: "add, switch or drop") { AuthorityStep(rawValue: $0) },
-        help: "First add, then switch, then drop.")
+        "STEP",
+        ValueParser(placeholder: "STEP", expectation: "add, switch, drop or reset") { AuthorityStep(rawValue: $0) },
+        help: "First add, then switch, then drop. Expired authorities need reset.")
     private static let entry = Argument("NAME=ADDRESS", .text, help: "The member's name and IP address.")
     private static let assignments = RepeatedArgument(
         "VARIABLE=VALUE", isRequired: true, help: "An empty value removes the variable.")
@@ -21,7 +22,8 @@ package enum DeployCommand {
     private static let recipient = OptionalArgument("RECIPIENT", .text, help: "The public key of age to encrypt for.")
 
     private static let force = Switch("force", help: "Install files that would be refused.")
-    private static let forceSwitch = Switch("force", help: "Switch although some agents are not named.")
+    private static let forceSwitch = Switch(
+        "force", help: "Go on although some agents or members are left out, or reset sound authorities.")
     private static let observer = Switch("observer", help: "Let it join without a vote.")
     private static let discard = Switch("discard", help: "Delete the data.")
     private static let all = Switch("all", help: "Stop the whole cluster, and clear every member.")
@@ -91,7 +93,8 @@ package enum DeployCommand {
                 "renew", summary: "Issues the certificates anew, for the same hosts, and installs the members'.",
                 arguments: [names]),
             .init(
-                "authorities", summary: "Takes one of the three steps that replace the authorities.",
+                "authorities",
+                summary: "Takes one of the three steps that replace the authorities, or resets expired ones.",
                 arguments: [step, agents], flags: [forceSwitch]),
             .init("new-secret", summary: "Changes the cluster secret, with two rounds of restarts."),
             .init(

@@ -123,4 +123,40 @@ def refusals() -> None:
     check("token_refused" in said and machine.host not in said, f"without auth:read, the doctor says: {said}")
 
 
-CASES = [aliases_of_a_node, removed_check_of_a_file, outage, full_disk, bad_settings, refusals]
+def token_of_a_file() -> None:
+    members = secure_cluster()
+    machine = with_file(Machine("m0", 10, members), {"service": {"name": "web", "port": 1, "token": token("app")}})
+    becomes(Service(members[0]).listed, ["web@m0"], "the list")
+    members[0].concord("token", "rotate", "app")
+    until(lambda: "old_secret_used" in typed(members, "doctor").stdout, "the file's old secret is a finding", 60)
+    members[0].concord("token", "revoke", "app")
+    (machine.folder / "all.json").unlink()
+    machine.process.signal(signal.SIGHUP)
+    becomes(Service(members[0]).statuses, {}, "a service whose file and token are gone")
+
+
+def findings_end() -> None:
+    """One machine leaves in a rotation, one gets a token with another id, and the role for DNS is mended."""
+    members = secure_cluster()
+    first, doctor = members[0], doctor_of(members)
+    leaving = Machine("m0", 10, members).start()
+    staying = Machine("m1", 11, members, "--anonymous-token-file", "reader.token")
+    first.concord("token", "create", "own", "--role", "agent", "--out", "own.token")
+    staying.flags[5] = "own.token"
+    staying.start()
+    first.concord("token", "rotate", "agent")
+    with curing(doctor, "old_secret_used", leaving.host):
+        leaving.process.signal(signal.SIGUSR1)
+    first.concord("token", "revoke", "own")
+    with curing(doctor, "token_refused", staying.host):
+        becomes(lambda: first.get("/v1/machines")["machines"][1]["status"], "silent", "the machine without a token")
+        first.concord("token", "create", "next", "--role", "agent", "--out", "next.token")
+        Path("next.token").replace("own.token")
+    first.concord("role", "set", "reader", "--allow", "kv:read:/")
+    check("REFUSED" in staying.dig("web.service.consul"), "DNS needs no right")
+    with curing(doctor, "agent_faults", "DNS is refused", seconds=60):
+        first.concord("role", "set", "reader", "--allow", "services:read:/")
+
+
+CASES = [aliases_of_a_node, removed_check_of_a_file, outage, full_disk, bad_settings, refusals, token_of_a_file,
+         findings_end]

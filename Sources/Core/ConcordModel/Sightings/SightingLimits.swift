@@ -1,7 +1,9 @@
 package enum SightingLimits {
     package static let featureLevel: UInt16 = 7
     /// The addresses that are remembered for each token.
-    package static let usersMax = 16
+    package static let usersMax = 256
+    /// The secrets whose refusal counts at any address.
+    static let marksMax = 4
     /// An IPv6 address with a zone fits.
     package static let addressBytesMax = 64
     package static let perCommandMax = 1024

@@ -7,6 +7,8 @@ package struct TokenSighting: Equatable, Sendable {
         case current = 1
         case old = 2
         case refused = 3
+        /// What the address has shown until then no longer counts. No record keeps this.
+        case gone = 4
     }
 
     package var address: [UInt8]
@@ -54,13 +56,27 @@ package struct TokenUsers: Equatable, Sendable {
     package private(set) var usedAt: UInt64 = 0
     package private(set) var oldUsedAt: UInt64 = 0
     package private(set) var refusedAt: UInt64 = 0
+    /// Those of the latest secrets that have worked.
+    private var marks: [UInt32] = []
+
+    /// Whether there may be users for which there was no room.
+    package var isCrowded: Bool { sightings.count >= SightingLimits.usersMax }
 
     package init() {}
 
     /// Takes a sighting, unless it tells little that is new.
     /// - Returns: whether anything has changed.
     @discardableResult package mutating func add(_ seen: TokenSighting) -> Bool {
-        let isNoted = note(seen)
+        guard seen.standing != .gone else {
+            let count = sightings.count
+            sightings.removeAll { $0.address == seen.address && $0.standing != .current && $0.at <= seen.at }
+            return sightings.count < count
+        }
+        var isNoted = note(seen)
+        if seen.standing != .refused, !marks.contains(seen.mark) {
+            marks = marks.suffix(SightingLimits.marksMax - 1) + [seen.mark]
+            isNoted = true
+        }
         func renew(_ time: inout UInt64, after pause: UInt64) -> Bool {
             guard time < seen.at, isNoted || time == 0 || seen.at - time >= pause else { return false }
             time = seen.at
@@ -78,7 +94,7 @@ package struct TokenUsers: Equatable, Sendable {
         let isRefused = seen.standing == .refused
         let own = sightings.indices.filter { sightings[$0].address == seen.address }
         // Anybody can be refused, so that counts only for an address or a secret that has worked.
-        guard !isRefused || !own.isEmpty || sightings.contains(where: { $0.mark == seen.mark }) else { return false }
+        guard !isRefused || !own.isEmpty || marks.contains(seen.mark) else { return false }
         // Members report in any order.
         guard !own.contains(where: { sightings[$0].since > seen.at }) else { return false }
         let same = own.filter { sightings[$0].mark == seen.mark || isRefused && sightings[$0].standing == .refused }
@@ -93,7 +109,7 @@ package struct TokenUsers: Equatable, Sendable {
         }
         // The first use of the present secret shows that the address has followed.
         for replaced in (seen.standing == .current ? own : same).reversed() { sightings.remove(at: replaced) }
-        guard sightings.count < SightingLimits.usersMax || makeRoom(for: seen) else { return false }
+        guard !isCrowded || makeRoom(for: seen) else { return false }
         sightings.append(seen)
         return true
     }
@@ -144,12 +160,17 @@ package struct TokenUsers: Equatable, Sendable {
 
     package func encode(into writer: inout ByteWriter) {
         for time in [usedAt, oldUsedAt, refusedAt] { writer.write(time) }
+        writer.write(UInt32(marks.count))
+        for mark in marks { writer.write(mark) }
         writer.write(UInt32(sightings.count))
         for seen in sightings { seen.encode(into: &writer) }
     }
 
     package init(decoding reader: inout ByteReader) throws(ByteError) {
         (usedAt, oldUsedAt, refusedAt) = (try reader.readUInt64(), try reader.readUInt64(), try reader.readUInt64())
+        for _ in 0..<(try reader.readCount(limit: SightingLimits.marksMax, bytesEach: 4)) {
+            marks.append(try reader.readUInt32())
+        }
         for _ in 0..<(try reader.readCount(limit: SightingLimits.usersMax, bytesEach: 25)) {
             sightings.append(try TokenSighting(decoding: &reader))
         }

@@ -222,6 +222,19 @@ package struct TokenDocument: Codable, Equatable, Sendable {
     package var refusedAgoMilliseconds: UInt64?
     /// The addresses that have yet to follow a rotation.
     package var previousUsers: [String]?
+    /// Whether the token has so many users that there may be more of those.
+    package var previousUsersIncomplete: Bool?
+
+    /// Names who has yet to follow a rotation; `nil` if nobody has.
+    package var laggards: String? {
+        let named = previousUsers.map(TokenDocument.abridged)
+        guard previousUsersIncomplete == true else { return named }
+        return (named.map { $0 + ", and " } ?? "") + "perhaps some of more than \(SightingLimits.usersMax) addresses"
+    }
+
+    package static func abridged(_ addresses: [String]) -> String {
+        addresses.prefix(10).joined(separator: ", ") + (addresses.count > 10 ? " and \(addresses.count - 10) more" : "")
+    }
 
     /// - Parameter clock: the current time on the cluster clock.
     package init(_ token: AccessToken, _ users: TokenUsers = TokenUsers(), clock: UInt64) {
@@ -231,6 +244,7 @@ package struct TokenDocument: Codable, Equatable, Sendable {
         refusedAgoMilliseconds = age(users.refusedAt)
         let behind = users.behind(token, clock: clock).map { String(decoding: $0.address, as: UTF8.self) }
         previousUsers = behind.isEmpty ? nil : behind.sorted()
+        if users.isCrowded, clock < token.previousRefusedAt ?? 0 { previousUsersIncomplete = true }
         id = String(decoding: token.id, as: UTF8.self)
         roles = token.roles.map { String(decoding: $0, as: UTF8.self) }
         if case .certificate(let name) = token.proof { certificate = String(decoding: name, as: UTF8.self) }
@@ -247,6 +261,7 @@ package struct TokenDocument: Codable, Equatable, Sendable {
         case previousUsedAgoMilliseconds = "previous_used_ago_ms"
         case refusedAgoMilliseconds = "refused_ago_ms"
         case previousUsers = "previous_users"
+        case previousUsersIncomplete = "previous_users_incomplete"
         case requestsPerSecond = "requests_per_second"
     }
 }

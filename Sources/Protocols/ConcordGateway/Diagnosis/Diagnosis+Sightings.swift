@@ -20,7 +20,8 @@ extension Diagnosis {
                 behindCount += 1
                 add(
                     "old_secret_used", .warning, subject: name,
-                    "The old secret of \(title) ends in \(Diagnosis.span(end - clock)), and still comes from \(list(behind)).",
+                    "The old secret of \(title) ends in \(Diagnosis.span(end - clock)), and still comes from \(list(behind))."
+                        + others(after: behindCount),
                     advice: "Give those programs the new secret before the old one ends.")
             }
             guard case let refused = users.lockedOut(of: token, clock: clock), !refused.isEmpty, refusedCount < countMax
@@ -38,15 +39,20 @@ extension Diagnosis {
                 "token_refused", refused.contains(where: \.isRepeated) ? .warning : .notice, subject: name,
                 "Programs at \(list(refused)) are refused: "
                     + (token == nil
-                        ? "\(title) has expired or been revoked." : "what they show of \(title) is not valid."),
+                        ? "\(title) has expired or been revoked." : "what they show of \(title) is not valid.")
+                    + others(after: refusedCount),
                 advice: "Give them a valid token, or stop them. " + cure)
         }
     }
 
     private func list(_ sightings: [TokenSighting]) -> String {
         guard namesTokens else { return sightings.count == 1 ? "one address" : "\(sightings.count) addresses" }
-        return sightings.map { String(decoding: $0.address, as: UTF8.self) }.sorted().joined(separator: ", ")
-            + (sightings.count < SightingLimits.usersMax ? "" : " and perhaps others")
+        return TokenDocument.abridged(sightings.map { String(decoding: $0.address, as: UTF8.self) }.sorted())
+    }
+
+    /// Ends the text of the last finding of its kind for which there is room.
+    func others(after count: Int) -> String {
+        count < DiagnosisLimits.subjectsMax ? "" : " 'concord token list' may show more such tokens."
     }
 
     mutating func checkBackups() {

@@ -142,13 +142,13 @@ package struct Diagnosis {
         let ending = state.access.tokens(
             endingWithin: DiagnosisLimits.expiryMilliseconds, clock: status.clusterClock,
             wallMilliseconds: wallMilliseconds, limit: namesTokens ? DiagnosisLimits.subjectsMax : 1)
-        for token in ending {
+        for (position, token) in ending.enumerated() {
             let (name, left) = (
                 namesTokens ? String(decoding: token.id, as: UTF8.self) : nil, Diagnosis.span(token.left)
             )
             add(
                 "token_expires", .warning, subject: name,
-                "\(name.map { "The token \($0)" } ?? "A token") expires in \(left).",
+                "\(name.map { "The token \($0)" } ?? "A token") expires in \(left)." + others(after: position + 1),
                 advice:
                     "Extend it with 'concord token update \(name ?? "NAME") --ttl 90d', or revoke it if it is unused.")
         }

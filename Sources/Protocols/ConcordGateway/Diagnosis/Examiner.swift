@@ -27,9 +27,10 @@ package final class Examiner {
         guard state.machinesCount > 0 || !machineFaults.isEmpty else { return }
         isCountingMachines = true
         gateway.offload(
-            { MemberFault.ofMachines(in: state, wallMilliseconds: wallMilliseconds) },
-            then: { [self] in
-                machineFaults = $0
+            { (MemberFault.ofMachines(in: state, wallMilliseconds: wallMilliseconds), state.outdatedSightings()) },
+            then: { [self, weak gateway] found in
+                machineFaults = found.0
+                gateway?.sightings.departures = found.1
                 isCountingMachines = false
             })
     }

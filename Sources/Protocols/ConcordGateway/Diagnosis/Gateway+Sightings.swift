@@ -16,6 +16,25 @@ struct PendingSightings {
     /// The latest of each, with its place in the order in which they came.
     var seen: [Shower: (standing: TokenSighting.Standing, at: UInt64, number: Int)] = [:]
     var count = 0
+    var departures: [SightingOperation.Shown] = []
+}
+
+extension StateMachine {
+    /// The old and refused secrets of machines that have left since, and the refusals of those that have got in since.
+    /// This decodes every machine, so it should run beside the event loop.
+    func outdatedSightings() -> [SightingOperation.Shown] {
+        let troubled = sightings.troubledTokens(limit: DiagnosisLimits.troubledTokensMax)
+        guard !troubled.isEmpty else { return [] }
+        let latest = Dictionary(machines.map { ($0.machine.address, $0) }) { $0.changedAt < $1.changedAt ? $1 : $0 }
+        return troubled.flatMap { id in
+            sightings.users(of: id).sightings.compactMap { seen -> SightingOperation.Shown? in
+                guard seen.standing != .current, let stored = latest[seen.address], seen.at <= stored.changedAt,
+                    stored.lease == nil ? stored.departure == .left : seen.standing == .refused
+                else { return nil }
+                return .init(id, TokenSighting(from: seen.address, digest: [UInt8](), .gone, at: stored.changedAt))
+            }
+        }
+    }
 }
 
 extension Gateway {
@@ -56,7 +75,9 @@ extension Gateway {
         guard member.isReady else { return }
         let pending = exchange(&sightings, with: PendingSightings(round: sightings.round &+ 1))
         guard state.featureLevel >= SightingLimits.featureLevel else { return }
-        var (known, news) = ([[UInt8]: TokenUsers](), [SightingOperation.Shown]())
+        var (known, news) = (
+            [[UInt8]: TokenUsers](), Array(pending.departures.prefix(SightingLimits.perCommandMax / 2))
+        )
         for (shower, seen) in pending.seen.sorted(by: { $0.value.number < $1.value.number })
         where news.count < SightingLimits.perCommandMax {
             let id = shower.token

@@ -17,7 +17,8 @@ final class AgentDNS {
     private let events: AgentEvents
     private let socket: DatagramSocket
     private var waitingCount = 0
-    private var refusedToken: String?
+    /// When the core was last told of a refusal, unless a query has succeeded since.
+    private var refusedAt: UInt64?
 
     init(at address: HostAndPort, _ requests: CallerRequests) throws(SystemError) {
         socket = try DatagramSocket(CallerPorts.literal(address), name: "\(address)")
@@ -70,8 +71,9 @@ final class AgentDNS {
 
     /// An agent without a token for DNS may be meant to serve none.
     private func noteRefusal(_ reason: String?) {
-        guard let token = requests.anonymousToken(), reason != nil || refusedToken != nil else { return }
-        guard exchange(&refusedToken, with: reason == nil ? nil : token) != refusedToken else { return }
+        guard requests.anonymousToken() != nil, reason != nil || refusedAt != nil else { return }
+        if reason != nil, let refusedAt, events.now < refusedAt + AgentLimits.retryMilliseconds { return }
+        refusedAt = reason == nil ? nil : events.now
         agent.loop.post(
             .fault(.anonymousToken, reason.map { "DNS is refused to the token of --anonymous-token-file: \($0)" }))
     }

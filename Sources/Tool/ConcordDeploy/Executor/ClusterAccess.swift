@@ -32,14 +32,13 @@ final class ClusterAccess: Sendable {
         return (try? await client.status(of: endpoint))?.isReady == true
     }
 
-    func agents() async throws -> [String: [String]] {
+    func agents() async throws -> (given: [String: [String]], left: [String]) {
         let reply = try await client.send(TransportRequest(method: "GET", target: "/v1/machines"))
         guard let list = JSONDocument.decodeReply(MachineListDocument.self, from: reply.body) else {
             throw DeployFailure("the cluster's list of machines cannot be read")
         }
-        return Dictionary(list.machines.filter { $0.departure != "left" }.map { ($0.name, $0.agent?.members ?? []) }) {
-            $1
-        }
+        let given = list.machines.filter { $0.departure != "left" }.map { ($0.name, $0.agent?.members ?? []) }
+        return (Dictionary(given) { $1 }, list.machines.filter { $0.departure == "left" }.map(\.name))
     }
 
     // MARK: Members

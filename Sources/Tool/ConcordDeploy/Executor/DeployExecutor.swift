@@ -107,7 +107,9 @@ struct DeployExecutor {
             }
         case .isReady(let url): facts.truths[question] = try value(await withCluster { await $0.isReady(url: url) })
         case .hasToken(let id): facts.truths[question] = try value(await withCluster { try await $0.hasToken(id) })
-        case .agents: facts.agents = try value(await withCluster { try await $0.agents() })
+        case .agents:
+            let machines = try value(await withCluster { try await $0.agents() })
+            (facts.agents, facts.leftMachines) = (machines.given, machines.left)
         case .tokenDefect(let file):
             let access = try? ClusterAccess(try clientVariables().merging(["CONCORD_TOKEN_FILE": file]) { $1 })
             facts.objections[question] = await access?.refusal() ?? ""
@@ -175,7 +177,9 @@ struct DeployExecutor {
             try workstation.write(file, Array(TokenText.secret(of: SystemRandom.bytes(count: 32)).utf8))
         case .createAuthorities(let path): try value(Result { try CertificateDirectory(path).createAuthorities() })
         case .issueCertificates(let name, let hosts):
-            try value(Result { try CertificateDirectory("pki").issueMember(name, hosts: hosts, days: days) })
+            do { try CertificateDirectory("pki").issueMember(name, hosts: hosts, days: days) } catch {
+                throw DeployFailure("\(error). If an authority has expired, use 'concord-deploy authorities reset'")
+            }
         case .issueClientCertificate(let name):
             try value(Result { try CertificateDirectory("pki").issueClient(name, days: days) })
 

@@ -22,7 +22,10 @@ package struct AdminDirectory: Sendable {
 
     /// Whether a plan needs more of the file than its name.
     static func isRead(_ file: String) -> Bool {
-        let known = ["admin.token", "join.token", "backup.machine", "installed", "pki/ca.crt", "pki/peer-ca.crt"]
+        let known = [
+            "admin.token", "join.token", "backup.machine", "installed", "pki/ca.crt", "pki/peer-ca.crt",
+            "pki/former.crt",
+        ]
         return (sharedFiles + known).contains(file) || ["pki/members/", "pki/next/"].contains(where: file.hasPrefix)
             || isEdited(file)
     }

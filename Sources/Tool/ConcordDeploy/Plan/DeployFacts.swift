@@ -31,6 +31,8 @@ package struct DeployFacts: Sendable {
     package var cluster: ClusterAnswer?
     /// The machines that have not left, with the members that each one's agent was given.
     package var agents: [String: [String]]?
+    /// The others. They are known once `agents` is.
+    package var leftMachines: [String] = []
     /// The answers to `hasData`, `isReady`, `hasToken` and `isAuthority`.
     package var truths: [DeployQuestion: Bool] = [:]
     /// The answers to `objectionToStop` and the questions for defects. An empty one means that all is well.

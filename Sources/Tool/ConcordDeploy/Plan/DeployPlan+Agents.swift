@@ -6,8 +6,10 @@ import ConcordText
 extension DeployPlan {
     /// The directory's agent.env as a machine has last got it, to tell what was set on the machine itself.
     static let installedAgentSettings = ".installed.agent.env"
-    /// The ids of the directory's tokens that a machine has got, to tell them from tokens of its own.
+    /// The ids of the directory's tokens that a machine has got, to tell them from tokens of its own. It also has the
+    /// name of the members' variable, if that was the list of all members and not its owner's choice.
     private static let installedTokenIDs = ".installed.agent.ids"
+    private static let membersVariable = "CONCORD_AGENT_MEMBERS"
     static let agentTokens = ["agent.token", "anonymous.token"]
     /// Where the unit puts its copies of the tokens.
     private static let credentials = "/run/credentials/concord-agent.service"
@@ -42,13 +44,29 @@ extension DeployPlan {
             "CONCORD_AGENT_SERVICES": "/etc/concord/services",
         ])
         for name in machines {
-            let installed = try machine(name).settings(of: name, file: Self.installedAgentSettings)
-            guard !installed.names.isEmpty else { continue }
-            settings = installed
-            settings["CONCORD_AGENT_MEMBERS"] = try endpoints(of: names)
+            guard try machine(name).files[Self.installedAgentSettings] != nil else { continue }
+            settings = try sharedAgentSettings(on: name)
         }
         write("agent.env", settings.bytes)
         steps.append(.say("wrote agent.env"))
+    }
+
+    /// The directory's agent.env as a machine has it, but with the present members, which the machine may lag behind.
+    func sharedAgentSettings(on name: String) throws(DeployStop) -> SettingsFile {
+        let machine = try machine(name)
+        let isInstalled = machine.files[Self.installedAgentSettings] != nil
+        var settings = try machine.settings(of: name, file: isInstalled ? Self.installedAgentSettings : "agent.env")
+        let (present, listed) = (try endpoints(of: names), settings[Self.membersVariable]?.split(separator: ",") ?? [])
+        let follows =
+            isInstalled
+            ? Self.installedIDs(on: machine).contains(Self.membersVariable[...])
+            : present.split(separator: ",").contains(where: listed.contains)
+        if follows { settings[Self.membersVariable] = present }
+        return settings
+    }
+
+    private static func installedIDs(on machine: MachineFacts) -> [Substring] {
+        String(decoding: machine.files[installedTokenIDs] ?? [], as: UTF8.self).split(separator: "\n")
     }
 
     func awaitAgent(_ name: String, host: String, port: UInt16) throws(DeployStop) {
@@ -62,16 +80,16 @@ extension DeployPlan {
     {
         guard let authority = directory.files["pki/ca.crt"] else { throw .refused("pki/ca.crt is missing") }
         if let old = machine.files["ca.crt"],
-            !Self.certificates(in: old).contains(where: Self.certificates(in: authority).contains)
+            !Self.certificates(in: old).contains(
+                where: Self.certificates(in: authority + (directory.files[Self.formerAuthorities] ?? [])).contains)
         {
             throw .refusedFor(
                 name,
-                "its agent trusts another cluster, or authorities that have been replaced. To bring it here, delete /etc/concord/{ca.crt,agent.*} there"
+                "its agent trusts another cluster. To move it here, delete /etc/concord/{ca.crt,agent.*} there"
             )
         }
         var files = ["ca.crt": authority, Self.installedTokenIDs: []]
-        let installedIDs = String(decoding: machine.files[Self.installedTokenIDs] ?? [], as: UTF8.self).split(
-            separator: "\n")
+        let installedIDs = Self.installedIDs(on: machine)
         for file in Self.agentTokens {
             // A machine that was given a token of its own keeps it.
             let (own, shared) = (machine.files[file], directory.files[file])
@@ -92,6 +110,11 @@ extension DeployPlan {
         var shared = try SettingsFile(directory.files["agent.env"] ?? [], named: "agent.env")
         if files["anonymous.token"] != nil, shared["CONCORD_AGENT_ANONYMOUS_TOKEN_FILE"] == nil {
             shared["CONCORD_AGENT_ANONYMOUS_TOKEN_FILE"] = "\(Self.credentials)/anonymous.token"
+        }
+        if Set(shared[Self.membersVariable]?.split(separator: ",") ?? [])
+            == Set(try endpoints(of: names).split(separator: ","))
+        {
+            files[Self.installedTokenIDs]? += "\(Self.membersVariable)\n".utf8
         }
         let settings = try keepingOwnSettings(of: name, machine, in: shared)
         files["agent.env"] = settings.bytesForSystemd
@@ -127,7 +150,7 @@ extension DeployPlan {
         guard stranded.isEmpty else {
             throw .refused(
                 "\(leaving.name) stays, because the agents of \(Self.abridged(stranded.keys)) were given no other present "
-                    + "member. Run 'concord-deploy agent' for them first, or 'concord machines leave' for those that are gone"
+                    + "member. See to CONCORD_AGENT_MEMBERS in agent.env, and run 'concord-deploy agent' for them first, or 'concord machines leave' for those that are gone"
             )
         }
         guard case let mute = agents.filter(\.value.isEmpty).keys, !mute.isEmpty else { return }

@@ -16,13 +16,13 @@ extension DeployPlan {
     /// - Parameter listed: further members, which may be out of reach.
     mutating func rebuild(from named: [String], and listed: [String] = []) throws(DeployStop) {
         var sources: [Source] = []
-        var agent: MachineFacts?
+        var agent: String?
         for name in named {
             try requireMachineName(name)
             let machine = try machine(name)
             let source = try source(name)
             if let source { sources.append(source) }
-            if machine.files["agent.env"] != nil { agent = agent ?? machine }
+            if machine.files["agent.env"] != nil { agent = agent ?? name }
             guard source != nil || machine.files["agent.env"] != nil else {
                 throw .refused("\(name) has the files of neither a member called \(name) nor an agent")
             }
@@ -44,7 +44,8 @@ extension DeployPlan {
 
         let wasCurrent = sources.allSatisfy { isInstalledFromHere($0.machine) }
         try takeAuthorities(from: sources)
-        try takeSharedFiles(from: sources, agent: agent, keepsOthers: wasCurrent)
+        try takeSharedFiles(
+            from: sources, agent: agent.map { name throws(DeployStop) in try machine(name) }, keepsOthers: wasCurrent)
         for source in sources { try takeMember(source) }
         // Every machine has the same version, so the old files of a member that was not read would pass for current.
         for name in leftOut {
@@ -53,6 +54,7 @@ extension DeployPlan {
             steps.append(.warn("\(name) is left out: its machine is out of reach, or is no member of this cluster"))
         }
         if directory.files["admin.env"] == nil { try writeAdminSettings() } else { try writeEndpoints() }
+        if let agent { write("agent.env", try sharedAgentSettings(on: agent).bytes) }
         // An interrupted rebuild leaves a directory that the machines still refuse.
         for version in sources.compactMap(\.machine.version) { remember(version) }
     }

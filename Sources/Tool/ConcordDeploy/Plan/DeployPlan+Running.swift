@@ -158,6 +158,7 @@ extension DeployPlan {
         guard let secret = directory.files["cluster.secret"] else {
             throw .refused("\(directory.path)/cluster.secret is missing")
         }
+        try requireAllMembers()
         // After an interruption, previous.secret exists, and both rounds are repeated with the same secrets.
         if directory.files["previous.secret"] == nil { write("previous.secret", secret) }
         if directory.files["previous.secret"] == secret { steps.append(.createSecret("cluster.secret")) }

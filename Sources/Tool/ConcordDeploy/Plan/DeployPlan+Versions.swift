@@ -11,7 +11,7 @@ extension DeployPlan {
     /// Plans a command that changes machines or members, if no machine of a member belongs to another directory.
     /// Afterwards they all get the version, so that any one of them can refuse an older copy.
     mutating func asOwner(_ body: (inout DeployPlan) throws(DeployStop) -> Void) throws(DeployStop) {
-        var reached: [String] = []
+        var (reached, removed, isVouchedFor) = ([String](), String?.none, false)
         for name in names {
             guard case .found(let machine) = try machineAnswer(name) else { continue }
             if let objection = try objection(toOwning: name, machine) {
@@ -19,6 +19,18 @@ extension DeployPlan {
             }
             if let version = machine.version, holdsPresentConfiguration(machine) { remember(version) }
             reached.append(name)
+            // `remove` leaves only the certificates.
+            if machine.files["concord.env"] != nil {
+                isVouchedFor = true
+            } else if machine.files["tls/peer-ca.crt"] != nil, sharesAuthority(with: machine) {
+                removed = name
+            }
+        }
+        if let removed, !isVouchedFor {
+            throw .refusedFor(
+                removed,
+                "it has been removed, and no member's machine shows that this copy of the directory is the newest. "
+                    + "Nothing was changed. Use the newest copy, 'rebuild' from a present member, or 'install --force'")
         }
         try body(&self)
         steps.append(.next(.mark(reached)))

@@ -122,11 +122,11 @@ extension Tool {
         if !parsed[AccessDeclaration.force],
             DurationText.milliseconds(ArraySlice(parsed[AccessDeclaration.overlap].utf8)) != 0,
             let known = try? await client.accessRequest(TokenDocument.self, "GET", path),
-            let users = known.previousUsers,
+            let users = known.laggards,
             known.previousUsedAgoMilliseconds ?? .max < AccessDeclaration.recentUseMilliseconds
         {
             return fail(
-                "this would lock out \(Tool.sanitized(users.joined(separator: ", "))), which have yet to follow the last rotation; "
+                "this would lock out \(Tool.sanitized(users)), which have yet to follow the last rotation; "
                     + "give them the present secret first, or add '--force'")
         }
         do throws(ConcordError) {
@@ -136,9 +136,9 @@ extension Tool {
             let isOnlyCopy = error.outcomeUnknown && parsed[AccessDeclaration.from] == nil
             throw isOnlyCopy ? keep(TokenText.token(id: id, secret: secret), after: error) : error
         }
-        if let users = try? await client.accessRequest(TokenDocument.self, "GET", path).previousUsers {
+        if let users = try? await client.accessRequest(TokenDocument.self, "GET", path).laggards {
             console.writeError(
-                "Yet to follow: \(Tool.sanitized(users.joined(separator: ", "))). 'concord token list' keeps track.\n")
+                "Yet to follow: \(Tool.sanitized(users)). 'concord token list' keeps track.\n")
         }
         return .success
     }
@@ -220,7 +220,7 @@ extension Tool {
             }
             let previous = token.previousExpiresInMilliseconds.map {
                 "ends \(Tool.expiry($0))"
-                    + (token.previousUsers.map { ", yet to follow: " + $0.joined(separator: ",") } ?? "")
+                    + (token.laggards.map { ", yet to follow: " + $0 } ?? "")
             }
             return [token.id, token.roles.joined(separator: ","), expiry, rate, token.certificate ?? "-"] + times + [
                 previous ?? "-"

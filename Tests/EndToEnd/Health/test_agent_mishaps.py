@@ -132,7 +132,7 @@ def token_of_a_file() -> None:
     members[0].concord("token", "revoke", "app")
     (machine.folder / "all.json").unlink()
     machine.process.signal(signal.SIGHUP)
-    becomes(Service(members[0]).statuses, {}, "a service whose file and token are gone")
+    becomes(Service(members[0]).listed, [], "a service whose file and token are gone")
 
 
 def findings_end() -> None:

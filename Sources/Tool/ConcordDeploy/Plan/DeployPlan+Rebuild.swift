@@ -54,7 +54,7 @@ extension DeployPlan {
             steps.append(.warn("\(name) is left out: its machine is out of reach, or is no member of this cluster"))
         }
         if directory.files["admin.env"] == nil { try writeAdminSettings() } else { try writeEndpoints() }
-        if let agent { write("agent.env", try sharedAgentSettings(on: agent).bytes) }
+        if let agent { try takeAgentSettings(from: agent) }
         // An interrupted rebuild leaves a directory that the machines still refuse.
         for version in sources.compactMap(\.machine.version) { remember(version) }
     }
@@ -103,7 +103,8 @@ extension DeployPlan {
             write("backup.machine", Array("\(backups.name)\n".utf8))
         }
         if let agent {
-            found["agent.env"] = agent.files[Self.installedAgentSettings] ?? agent.files["agent.env"]
+            // `takeAgentSettings` needs the members first.
+            found["agent.env"] = directory.files["agent.env"]
             for file in Self.agentTokens { found[file] = agent.files[file] }
         }
         for file in AdminDirectory.sharedFiles where found[file] != directory.files[file] {
@@ -143,6 +144,12 @@ extension DeployPlan {
             store(source.settings, of: name)
         }
         if steps.count > before { steps.append(.say("read the files of \(name)")) }
+    }
+
+    private mutating func takeAgentSettings(from name: String) throws(DeployStop) {
+        let bytes = try sharedAgentSettings(on: name).bytes
+        if bytes != directory.files["agent.env"] { keepCopy(of: "agent.env") }
+        write("agent.env", bytes)
     }
 
     private mutating func keepCopy(of file: String) {

@@ -121,9 +121,7 @@ extension Tool {
         // Without an overlap, the point is to shut somebody out.
         if !parsed[AccessDeclaration.force],
             DurationText.milliseconds(ArraySlice(parsed[AccessDeclaration.overlap].utf8)) != 0,
-            let known = try? await client.accessRequest(TokenDocument.self, "GET", path),
-            let users = known.laggards,
-            known.previousUsedAgoMilliseconds ?? .max < AccessDeclaration.recentUseMilliseconds
+            let users = await lastingLaggards(at: path)
         {
             return fail(
                 "this would lock out \(Tool.sanitized(users)), which have yet to follow the last rotation; "
@@ -141,6 +139,19 @@ extension Tool {
                 "Yet to follow: \(Tool.sanitized(users)). 'concord token list' keeps track.\n")
         }
         return .success
+    }
+
+    /// Who still uses the old secret. The cluster needs some seconds to learn that a program has followed.
+    private func lastingLaggards(at path: String) async -> String? {
+        for waited in 0...AccessDeclaration.followingSeconds {
+            guard let known = try? await client.accessRequest(TokenDocument.self, "GET", path),
+                let users = known.laggards,
+                known.previousUsedAgoMilliseconds ?? .max < AccessDeclaration.recentUseMilliseconds
+            else { break }
+            guard waited < AccessDeclaration.followingSeconds else { return users }
+            try? await Task.sleep(for: .seconds(1))
+        }
+        return nil
     }
 
     /// Hands over the token of a rotation that may have taken effect. A caller who has rotated their own token may have

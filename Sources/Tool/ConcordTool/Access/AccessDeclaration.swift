@@ -29,6 +29,8 @@ enum AccessDeclaration {
     static let overlap = Flag("overlap", duration, default: "24h", help: "How long the old secret remains valid.")
     /// An old secret that has been used this recently needs `force`.
     static let recentUseMilliseconds: UInt64 = 3_600_000
+    /// A program's next request, and two rounds of the members' sightings.
+    static let followingSeconds = 15
     static let force = Switch("force", help: "Also rotate while programs still use the secret before the present one.")
     static let from = OptionalFlag(
         "from", .path(), help: "Take the secret from this token file instead of making one, as after a restore.")

@@ -150,7 +150,9 @@ def equal_waits(agent: Agent, member: Member) -> None:
     queries.pop(0).close()
     large = "new" * 100_000
     agent.put("shared", large)
-    check(all(value(query) == large for query in queries), "a caller has not got the change")
+    # Only one is decoded, because a caller that leaves its answer unread for 30 s is cut off.
+    text, = {answer(query).text for query in queries}
+    check(base64.b64decode(json.loads(text)[0]["Value"]).decode() == large, "the callers have not got the change")
     agent.check_lean("1,000 equal waits for 300 kB")
 
     for number in range(4):

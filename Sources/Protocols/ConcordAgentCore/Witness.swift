@@ -120,6 +120,8 @@ struct Witness {
             for target in targets(of: neighbour) where records[target] == nil {
                 var record = earlier[target] ?? Record()
                 record.latest = nil
+                // A machine that returns is tried at once, since the last try may have come after its death.
+                if neighbour.silence != nil { record.dueAt = 0 }
                 records[target] = record
                 guard neighbour.silence == nil ? record.dueAt <= desk.now : record.usual != .nothing else { continue }
                 lastProbe += 1

@@ -60,10 +60,13 @@ extension Years {
             backup.tokens[$0] != fleet.files.tokens[$0] || backup.ends[$0] != ends[$0]
         }
         let refused = changed.filter { backup.tokens[$0] != fleet.files.tokens[$0] || backup.ends[$0] ?? .max < wall }
-        for token in refused {
-            try doctor.expect(token.findingsOfLockout, because: "the backup lacks the secret of \(token)")
+        // An agent that is locked out shows no other token, so its own comes first.
+        for token in changed.filter({ $0 == .agent }) + changed.filter({ $0 != .agent }) {
+            if refused.contains(token) {
+                try doctor.expect(token.findingsOfLockout, because: "the backup lacks the secret of \(token)")
+            }
+            try impose(token)
         }
-        for token in changed { try impose(token) }
         try cluster.addMembers()
         // The leases in the backup must run out first.
         fleet.judge.roughUntil = cluster.now + fleet.deathPromise + fleet.returnPromise

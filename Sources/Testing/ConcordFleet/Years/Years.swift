@@ -150,12 +150,15 @@ package final class Years {
     private func rest(until time: UInt64) throws {
         if time > wall { try skip(to: time) }
         try doctor.expectHealth()
+        try awaitRenewals()
     }
+
+    /// A skip takes two seconds of each lease, of which the agent's clock knows nothing until its next renewal.
+    private func awaitRenewals() throws { try cluster.pass(nextSkip - min(nextSkip, cluster.now)) }
 
     /// - Parameter backupFailure: how the latest nightly backup has ended; `nil` if none has run.
     func skip(to time: UInt64, backupFailure: String? = "") throws {
-        // A stall soon after another counts for two seconds of each lease, so the agents must renew in between.
-        try cluster.pass(nextSkip - min(nextSkip, cluster.now))
+        try awaitRenewals()
         fleet.note("\((time - min(time, wall)) / Self.minute) minutes pass")
         try cluster.skip(time - min(time, wall))
         nextSkip = cluster.now + fleet.ttl / 4 + 300

@@ -16,6 +16,8 @@ from machines import Machine, secure_cluster, token
 from support import status
 
 SERVICES, SECONDS = 5, 30
+# The members log the first use of a token from an address within two rounds of 5 s.
+SETTLING_SECONDS = 12
 RENEWAL_SECONDS, RENEWALS_PER_REFRESH = 2.5, 12
 
 
@@ -70,7 +72,7 @@ async def measure(members: list[Member], count: int) -> None:
         tasks = [group.create_task(agent(number)) for number in range(count)]
         while len(joined) < count:
             await asyncio.sleep(0.5)
-        await asyncio.sleep(2 * RENEWAL_SECONDS)
+        await asyncio.sleep(SETTLING_SECONDS)
         first = leader(members)
         began, index, used = time.monotonic(), status(first, "commit_index"), first.process.processor_seconds()
         await asyncio.sleep(SECONDS)

@@ -30,10 +30,20 @@ package struct AgentCondition: Codable, Equatable, Sendable {
         self = read
     }
 
-    /// Reads that one member of `stored`. To decode the conditions of a whole fleet would take long.
+    // These two read a single member of `stored`. To decode the conditions of a whole fleet would take long.
+
+    package static func hasFaults(_ stored: [UInt8]) -> Bool { rest(of: stored, after: #""faults":[""#) != nil }
+
     package static func certificateExpiry(in stored: [UInt8]) -> UInt64? {
-        guard let name = stored.firstRange(of: Array(#""certificate_expiry_ms":"#.utf8)) else { return nil }
-        return DecimalDigits.number(stored[name.upperBound...].prefix { $0.isASCIIDigit })
+        rest(of: stored, after: #""certificate_expiry_ms":"#).flatMap {
+            DecimalDigits.number($0.prefix { $0.isASCIIDigit })
+        }
+    }
+
+    /// The standard library's search is not specialized for bytes, and takes many times as long.
+    private static func rest(of stored: [UInt8], after name: StaticString) -> ArraySlice<UInt8>? {
+        stored.indices.first { stored[$0] == UInt8(ascii: "\"") && stored[$0...].starts(with: name) }
+            .map { stored[($0 + name.utf8CodeUnitCount)...] }
     }
 
     /// As the state keeps it.

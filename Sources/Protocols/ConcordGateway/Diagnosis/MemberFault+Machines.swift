@@ -69,6 +69,6 @@ extension MemberFault {
 }
 
 extension StoredMachine {
-    /// Whether the agent is there, and has told of a fault. To decode the conditions of a whole fleet would take long.
-    var reportsFaults: Bool { isPresent && condition.contains(#""faults":[""#.utf8) }
+    /// Whether the agent is there, and has told of a fault.
+    var reportsFaults: Bool { isPresent && AgentCondition.hasFaults(condition) }
 }

@@ -72,8 +72,8 @@ async def measure(members: list[Member], count: int) -> None:
         tasks = [group.create_task(agent(number)) for number in range(count)]
         while len(joined) < count:
             await asyncio.sleep(0.5)
-        await asyncio.sleep(SETTLING_SECONDS)
         first = leader(members)
+        await asyncio.sleep(SETTLING_SECONDS)
         began, index, used = time.monotonic(), status(first, "commit_index"), first.process.processor_seconds()
         await asyncio.sleep(SECONDS)
         share = (first.process.processor_seconds() - used) / (time.monotonic() - began)

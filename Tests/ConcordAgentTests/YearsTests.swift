@@ -15,4 +15,9 @@ import Testing
         #expect(result.problem == nil)
         #expect(result.events == [event] && result.daysCount >= 183)
     }
+
+    @Test func `a witness that first tried a machine after its death knows it once it has returned`() {
+        let result = Years.run(seed: 21_000_000_002, only: [.mostFallSilent(.newcomers), .mostFallSilent(.witnesses)])
+        #expect(result.problem == nil)
+    }
 }

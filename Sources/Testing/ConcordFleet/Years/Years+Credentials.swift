@@ -11,7 +11,7 @@ extension FleetCredential {
         switch self {
         case .agent: ["token_refused", "machines_silent"]
         case .anonymous: ["token_refused", "agent_faults"]
-        case .program: ["token_refused", "agent_faults"]
+        case .program: ["token_refused"]
         case .certificate: ["machines_silent"]
         }
     }

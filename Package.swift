@@ -298,8 +298,8 @@ let package = Package(
         module(
             "ConcordCopy",
             [
-                "ConcordEtcd", "ConcordZooKeeper", "ConcordHTTP2", "ConcordAPI", "ConcordModel", "ConcordBytes",
-                "ConcordText",
+                "ConcordEtcd", "ConcordZooKeeper", "ConcordConsul", "ConcordServiceFiles", "ConcordHTTP2", "ConcordAPI",
+                "ConcordModel", "ConcordBytes", "ConcordText",
             ]),
         module(
             "ConcordTool",
@@ -442,7 +442,7 @@ let package = Package(
         tests("ConcordSmokeTests", ["ConcordLinux", "ConcordBytes", "concordd", "concord"]),
         tests("ConcordToolTests", ["ConcordTool", "ConcordScripted", "ConcordEndpoints"]),
         tests("ConcordDeployTests", ["ConcordDeploy"]),
-        tests("ConcordCopyTests", ["ConcordCopy"]),
+        tests("ConcordCopyTests", ["ConcordCopy", "ConcordScripted"]),
         tests("ConcordCommandLineTests", ["ConcordCommandLine"]),
         tests(
             "ConcordBenchTests",

@@ -4895,7 +4895,7 @@ components:
       required: [status]
       properties:
         status: {type: string, enum: [alive, ready]}
-    AccessName: {type: string, pattern: "^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$"}
+    AccessName: {type: string, pattern: "^[A-Za-z0-9][A-Za-z0-9._:@-]{0,63}$"}
     TokenSecret:
       type: string
       pattern: "^[0-9a-fA-F]{64}$"

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-var tokenForm = regexp.MustCompile(`^concord_[A-Za-z0-9][A-Za-z0-9._-]{0,63}_[0-9a-fA-F]{64}$`)
+var tokenForm = regexp.MustCompile(`^concord_[A-Za-z0-9][A-Za-z0-9._:@-]{0,63}_[0-9a-fA-F]{64}$`)
 
 // A tokenSource has the current access token, which is empty if there is none.
 type tokenSource struct {

@@ -18,6 +18,7 @@ extension StateMachine {
     /// Checks that a write presents the required fencing tokens. Leader operations are exempt, so lease expiry deletes
     /// ephemeral nodes even under a guard.
     @inline(never) mutating func checkTokens(_ command: Command) throws(RefusalError) {
+        if hasHeldKeys || !command.tokens.isEmpty { try checkMoves(command) }
         if command.tokens.isEmpty, !guards.mayConcern(command.operation) { return }
         try checkGuardsAndTokens(command)
     }
@@ -35,10 +36,15 @@ extension StateMachine {
         case .pathGuard(let change): needed = guards.locks(guarding: change.path, andBelow: true)
         case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access, .lease,
             .lock, .service, .transaction, .topic, .expireNodes, .zooKeeper, .etcd, .consul, .capacity, .undo,
-            .sighting:
+            .sighting, .move:
             break
         }
-        try guards.check(command.tokens, against: locks, needed: needed)
+        try guards.check(lockTokens(of: command), against: locks, needed: needed)
+    }
+
+    /// Leaves out the token of a move, which has been checked before.
+    func lockTokens(of command: Command) -> [LockToken] {
+        hasHeldKeys ? command.tokens.filter { $0.lock != Move.lock } : command.tokens
     }
 
     // MARK: Leases

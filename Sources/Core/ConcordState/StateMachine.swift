@@ -35,6 +35,15 @@ package struct StateMachine: Sendable {
     var sender = Sender()
     @Indirect var sightingTable = SightingTable() { didSet { sightingsDigest = sightingTable.digest } }
     private(set) var sightingsDigest: UInt128 = 0
+    @Indirect var moveTable = MoveTable() {
+        didSet {
+            movesDigest = moveTable.digest
+            hasHeldKeys = !moveTable.holding.isEmpty
+        }
+    }
+    private(set) var movesDigest: UInt128 = 0
+    /// Whether a move holds any keys.
+    package private(set) var hasHeldKeys = false
     @Indirect var topics = TopicTable()
     var idempotency = IdempotencyTables()
     package internal(set) var membership = Membership()
@@ -248,7 +257,7 @@ extension StateMachine {
             guard command.formatFeatureLevel <= featureLevel else {
                 throw RefusalError(.featureLevelTooLow, number: UInt64(featureLevel))
             }
-            if guards.records.count > 0 || !command.tokens.isEmpty { try checkTokens(command) }
+            if guards.records.count > 0 || hasHeldKeys || !command.tokens.isEmpty { try checkTokens(command) }
             if enforcesACLs { try checkACLs(of: command) }
             guard case .put(let put) = command.operation else {
                 return try perform(other: command, change, isAnswered: isAnswered)
@@ -278,6 +287,9 @@ extension StateMachine {
             return .outcome(settingsChanged)
         case .sighting(let operation):
             perform(operation, wallMilliseconds: command.wallMilliseconds)
+            return .outcome(settingsChanged)
+        case .move(let operation):
+            try perform(operation, wallMilliseconds: command.wallMilliseconds)
             return .outcome(settingsChanged)
         case .raiseFeatureLevel(let level):
             guard level >= featureLevel else {

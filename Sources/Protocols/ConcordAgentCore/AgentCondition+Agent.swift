@@ -3,7 +3,7 @@ import ConcordModel
 
 /// What an agent can find wrong, besides its service files.
 package enum AgentFault: CaseIterable, Sendable {
-    case tokenFiles, anonymousSecret, anonymousToken, keptSecret, givenMembers, memberSetting, stateFolder
+    case tokenFiles, anonymousSecret, anonymousToken, keptSecret, givenMembers, memberSetting, stateFolder, consul
 }
 
 extension AgentCondition {

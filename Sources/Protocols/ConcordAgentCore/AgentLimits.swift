@@ -1,4 +1,10 @@
 package enum AgentLimits {
+    /// For how long a request waits while the keys switch between Consul and the members, and for Consul's answer.
+    package static let passageMilliseconds: UInt64 = 10_000
+    /// How often such a request asks again, and how often the agent tries the ports that Consul's agent still has.
+    package static let switchPollMilliseconds: UInt64 = 25
+    /// How often the agent asks whether the queries that are blocked at Consul should end.
+    package static let passageWatchMilliseconds: UInt64 = 200
     /// The connections of callers. A further one takes the place of an idle one, or else waits in the kernel's queue.
     package static let connectionsMax = 4096
     /// The requests that wait for a change leave an eighth of the connections to others.

@@ -63,7 +63,7 @@ package struct MemberRequest: Equatable, Sendable {
         replacing(["wait"], with: "wait=\(milliseconds)ms")
     }
 
-    private func replacing(_ names: [StaticString], with last: String) -> MemberRequest {
+    func replacing(_ names: [StaticString], with last: String) -> MemberRequest {
         let parts = target.split(separator: UInt8(ascii: "?"), maxSplits: 1)
         let kept = parts.dropFirst().flatMap { $0.split(separator: UInt8(ascii: "&")) }.filter { parameter in
             !names.contains(where: parameter.prefix { $0 != UInt8(ascii: "=") }.equals)

@@ -18,6 +18,8 @@ final class ConsulCall {
     let principal: Principal
     /// Set if an agent has passed the request on.
     let machine: MachineHeader?
+    /// Set if the copy of a move has sent the request.
+    let moveRun: UInt64?
     private let route: Route
     /// What a blocking query waits to exceed, and until when. The index is 0 for other calls.
     private(set) var knownIndex: UInt64 = 0
@@ -32,8 +34,10 @@ final class ConsulCall {
     )
         throws(ConsulReply)
     {
+        moveRun = request.headers.first("concord-move").map { MoveDocument.run($0) ?? 0 }
         do throws(Problem) {
-            machine = try request.headers.first("concord-machine").map(MachineHeader.init(parsing:))
+            machine =
+                moveRun != nil ? nil : try request.headers.first("concord-machine").map(MachineHeader.init(parsing:))
         } catch {
             throw ConsulReply(400, error.detail)
         }
@@ -43,11 +47,11 @@ final class ConsulCall {
         self.target = target
         self.exchange = exchange
         var bearer = BearerReader()
-        // An agent's callers do not get the rights of Consul's port.
+        // An agent's callers and a copy come to the client port, and do not get the rights of Consul's.
         let certificate = exchange.channel.certificate
         principal =
             ConsulCall.token(of: request, target) ?? bearer.principal(of: request)
-            ?? (machine == nil ? frontEnd.gateway.caller(certificate, onPort: "consul") : certificate)
+            ?? (machine == nil && moveRun == nil ? frontEnd.gateway.caller(certificate, onPort: "consul") : certificate)
         frontEnd.callsCount += 1
     }
 
@@ -55,11 +59,12 @@ final class ConsulCall {
 
     static func token(of request: HTTPRequest, _ target: ConsulTarget) -> Principal? {
         let shown = [target["token"]?[...], request.headers.first("x-consul-token")].compactMap { $0 }
-        return shown.first { !$0.isEmpty }.map(TokenText.principal)
+        return shown.first { !$0.isEmpty }.map(TokenText.principal(ofConsul:))
     }
 
     var gateway: Gateway { frontEnd.gateway }
     var settings: ConsulSettings { frontEnd.settings }
+    var action: Route.Action { route.action }
 
     /// The key, name or id that follows the route's path.
     var name: [UInt8] { Array(target.path.dropFirst(route.path.utf8CodeUnitCount)) }
@@ -73,8 +78,8 @@ final class ConsulCall {
         }
     }
 
-    /// The caller's node, which is named by its agent, or else by its address.
-    var node: String { machine?.claim.name.text ?? callerAddress }
+    /// The caller's node, which is named by its agent, or else by its address. The bridge of a move acts for any.
+    var node: String { machine?.claim.name.text ?? (isOfMove ? target["node"]?.text : nil) ?? callerAddress }
 
     /// A loopback caller stands for the member's machine.
     var callerAddress: String {
@@ -112,6 +117,10 @@ final class ConsulCall {
         }
         guard request.body.count <= ConsulLimits.valueBytesMax else { throw .bodyTooLarge(request.body.count) }
         try refuseOtherScopes()
+        if isOfMove, let denial = gateway.member.access.denial(of: Right(.cluster, .admin), to: principal) {
+            throw ConsulReply(denial, of: principal)
+        }
+        if isOfMove, let node = target["node"] { _ = try node.asName("node") }
         if route.action.takesConsistency { try checkConsistency() }
         if route.action.takesWait { try readWait() }
     }
@@ -145,6 +154,8 @@ final class ConsulCall {
         let milliseconds =
             asked == 0 ? ConsulCallLimits.waitMillisecondsMax : min(asked, ConsulCallLimits.waitMillisecondsMax)
         knownIndex = index
+        // A copy only asks whether anything has changed since its index.
+        guard !isOfMove else { return }
         waitsUntil = gateway.now + milliseconds + gateway.randomNumber() % (milliseconds / 16 + 1)
     }
 
@@ -178,6 +189,7 @@ final class ConsulCall {
     private func awaitBarrier(isOptional: Bool, _ body: @escaping (StateMachine) throws(ConsulReply) -> Void) {
         let step = { [self] (state: StateMachine) in
             do throws(ConsulReply) {
+                try requireOwnKeys(in: state)
                 try body(state)
             } catch {
                 // A member that lags may not know a new token or right yet.
@@ -252,12 +264,23 @@ final class ConsulCall {
         then finish: @escaping (ReplicaReply.Result) throws(ConsulReply) -> Void
     ) {
         if let datacenterRefusal { return respond(datacenterRefusal) }
-        frontEnd.submit(body, for: self) { [self] result in
+        frontEnd.submit(showingRun(body), for: self) { [self] result in
+            if !isOfMove, case .outcome(let outcome) = result, case .refused(let refusal) = outcome.verdict,
+                refusal.code == .moveRule
+            {
+                // The barrier ends the call, unless the move has finished meanwhile.
+                return afterBarrier { [self] _ in submit(body, notFound: notFound, then: finish) }
+            }
             let failure = failure(of: result, notFound: notFound)
             if case .write(let operation, _, _) = body { audit(operation, result, failure) }
             guard failure == nil, let result else { return respond(failure ?? .overloaded) }
             attempt { () throws(ConsulReply) in try finish(result) }
         }
+    }
+
+    private func showingRun(_ body: ReplicaRequest.Body) -> ReplicaRequest.Body {
+        guard let moveRun, moveRun > 0, case .write(let operation, let retry, _) = body else { return body }
+        return .write(operation, retry, tokens: [LockToken(ofMove: moveRun)])
     }
 
     func write(_ operation: ConsulOperation, notFound: ConsulReply? = nil, answering reply: ConsulReply) {
@@ -340,7 +363,10 @@ final class ConsulCall {
 extension ConsulCall: QueuedCall {
     var isOpen: Bool { exchange.isOpen }
 
-    func check(_ state: StateMachine) { if gateway.member.isDiverged { respond(.noLeader) } }
+    func check(_ state: StateMachine) {
+        if gateway.member.isDiverged { return respond(.noLeader) }
+        attempt { () throws(ConsulReply) in try requireOwnKeys(in: state) }
+    }
 
     func timeOut() { respond(.noLeader) }
 }

@@ -89,6 +89,8 @@ final class QueryHub {
     private var members: [ClusterMember] = []
     /// Access control decides which spellings a service's name stands for.
     private var hadAccessControl = false
+    /// Blocked calls must learn that their keys are no longer served here.
+    private var hadHeldKeys = false
     private var nextSweep = UInt64.max
     private var isStopping = false
     private var wasInOutage = false
@@ -161,7 +163,9 @@ final class QueryHub {
             hadAccessControl = state.isAccessEnabled
             index.all.forEach(forgetAnswer)
         }
-        if members != state.members.members || gateway.member.isDiverged {
+        let hasHeldKeys = state.hasHeldKeys && state.moves.ofConsul?.holdsKeys == true
+        if members != state.members.members || hasHeldKeys != hadHeldKeys || gateway.member.isDiverged {
+            hadHeldKeys = hasHeldKeys
             members = state.members.members
             index.all.forEach(invalidate)
         }

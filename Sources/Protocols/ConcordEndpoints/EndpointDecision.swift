@@ -59,7 +59,8 @@ package struct PendingReply: Sendable {
         case topic(waits: Bool)
         case history(withValues: Bool)
         indirect case capacity(CapacityReply)
-        indirect case backupJob(BackupReport)
+        /// The JSON of a success, which is known in advance.
+        case echo([UInt8])
 
         var isMemberChange: Bool {
             if case .memberChange = self { true } else { false }

@@ -34,6 +34,8 @@ package enum EndpointLimits {
     static let reportsBytesMax = 512 << 10
     /// The body limit of a role, enough for the most rights with the longest prefixes.
     static let roleBytesMax = 64 << 10
+    /// The body limit of a move, which has room for its note and the paths that it spares.
+    static let moveBytesMax = 512 << 10
     /// A transaction, an import or an undo may carry several values, so its body may exceed that of any other request.
     package static let largeBody = HTTPLargeBody(
         paths: [Resource.transaction.template, Resource.nodeImport.template, Resource.undo.template],

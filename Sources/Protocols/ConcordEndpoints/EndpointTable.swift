@@ -32,6 +32,7 @@ enum Resource: UInt8, Sendable {
     case check
     case machines, machine, departure
     case backupJob
+    case moves
     case identity, accessInit, roles, role, tokens, token, rotation
     case transaction
     case nodeImport
@@ -52,6 +53,7 @@ enum Resource: UInt8, Sendable {
         case .settings: "/v1/cluster/settings"
         case .snapshot: "/v1/snapshot"
         case .backupJob: "/v1/cluster/backup"
+        case .moves: "/v1/moves"
         case .status: "/v1/status"
         case .version: "/v1/version"
         case .live: "/livez"
@@ -108,7 +110,7 @@ enum Resource: UInt8, Sendable {
             .root, .status, .ready, .live, .cluster, .leader, .change, .settings, .snapshot, .backupJob, .version,
             .leases,
             .keepAlives, .locks, .services, .watch, .transaction, .topics, .metrics, .nodeImport, .usage, .quotas,
-            .activity, .doctor, .schedules, .guards, .undo, .undoRoom,
+            .activity, .doctor, .schedules, .guards, .undo, .undoRoom, .moves,
         ]
         for resource in resources
         where path.equals(resource.template) {
@@ -170,6 +172,7 @@ enum Action: UInt8, Sendable {
     case readSettings
     case changeSettings
     case readSnapshot, reportBackup
+    case listMoves, changeMove
     case readStatus
     case readVersion
     case checkLive
@@ -214,8 +217,8 @@ enum Action: UInt8, Sendable {
     /// Whether the request may have a body.
     var takesBody: Bool {
         switch self {
-        case .changeAccess, .setQuota, .reportBackup: true
-        case .readAccess, .removeAccess, .readCapacity, .removeQuota, .readActivity, .diagnose: false
+        case .changeAccess, .setQuota, .reportBackup, .changeMove: true
+        case .readAccess, .removeAccess, .readCapacity, .removeQuota, .readActivity, .diagnose, .listMoves: false
         case .listMachines, .readMachine, .depart, .leave: false
         case .undo, .attach, .reportOfMachine: true
         case .readForUndo: false
@@ -271,7 +274,7 @@ struct Endpoint: Sendable {
         Endpoint(.post, .nodeImport, .importNodes, .inState(.kv, .admin), [.timeout]),
         Endpoint(
             .get, .undo, .readForUndo, .inState(.kv, .read),
-            [.prefix, .revision, .time, .values, .acls, .limit, .next, .timeout]),
+            [.prefix, .revision, .time, .values, .acls, .history, .limit, .next, .timeout]),
         Endpoint(.get, .undoRoom, .readForUndo, .inState(.kv, .write), [.prefix, .timeout]),
         Endpoint(.post, .undo, .undo, .inState(.kv, .write), [.timeout]),
         Endpoint(.post, .topic, .publish, .inState(.topics, .write), [.timeout]),
@@ -355,6 +358,8 @@ struct Endpoint: Sendable {
         Endpoint(.post, .machine, .reportOfMachine, .inState(.services, .admin), [.lease, .timeout]),
         Endpoint(.delete, .machine, .depart, .inState(.services, .admin), [.departure, .lease, .timeout]),
         Endpoint(.put, .backupJob, .reportBackup, .inState(.backups, .read), [.timeout]),
+        Endpoint(.get, .moves, .listMoves, .inState(.cluster, .read), [.consistency, .timeout]),
+        Endpoint(.put, .moves, .changeMove, .inState(.cluster, .admin), [.timeout]),
     ]
 
     /// The position of `GET /v1/kv/{path}` in `all`.

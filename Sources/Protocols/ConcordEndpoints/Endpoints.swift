@@ -126,6 +126,7 @@ package struct Endpoints: Sendable {
         case .changeSettings: return try changeSettings(request, parameters)
         case .readSnapshot: return try readSnapshot(request, parameters, localMember)
         case .reportBackup: return try reportBackup(request, parameters)
+        case .listMoves, .changeMove: return try manageMoves(request, parameters)
         case .readStatus: return .respond(status(request, localMember))
         case .readVersion: return .respond(version(request, localMember))
         case .readMetrics: return .respond(ImmediateReply(awaiting: .metrics([]), request))

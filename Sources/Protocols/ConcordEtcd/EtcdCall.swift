@@ -32,6 +32,8 @@ final class EtcdCall {
     /// Whether the call is busy with earlier messages, or takes no more.
     var isOccupied = false
     var watches: CallWatches?
+    /// Set if the copy of a move has made the call.
+    var moveRun: UInt64?
     /// Runs once if the outbox becomes empty.
     var onDrain: (() -> Void)?
     /// Runs once, when the call ends.
@@ -191,9 +193,11 @@ final class EtcdCall {
     /// Passes a request to the replica, and ends the call if it fails. A reset does not take the request back.
     func submit(_ body: ReplicaRequest.Body, then finish: @escaping (ReplicaReply) -> Void) {
         let entry = gateway.isAuditing ? auditEntry(of: body) : nil
-        var principal = principal
+        var (body, principal) = (body, principal)
         switch body {
-        case .write: mayHaveWritten = true
+        case .write(let operation, let retry, _):
+            mayHaveWritten = true
+            if let moveRun, moveRun > 0 { body = .write(operation, retry, tokens: [LockToken(ofMove: moveRun)]) }
         default: principal = sharedPrincipal
         }
         frontEnd.submit(body, as: principal, cost: RequestCost(bytes: requestBytes)) { [self] reply, queued in

@@ -15,7 +15,7 @@ package struct EtcdSettings: Sendable {
     package var budgets = EtcdBudgets()
 
     /// kubeadm raises the patch release that it demands from time to time, so this is above all real ones.
-    package static let defaultVersion = "3.5.99"
+    package static let defaultVersion = "3.6.99"
 
     package init(deriveKey: @escaping KeyDerivation) { self.deriveKey = deriveKey }
 }

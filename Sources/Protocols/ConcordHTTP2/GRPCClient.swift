@@ -42,14 +42,20 @@ package final class GRPCClient {
     package var isFinished: Bool { session.isFinished }
 
     /// Returns the call, or `nil` if the connection takes no more.
-    package func start(_ path: String, messages: [[UInt8]], metadata: [(name: String, value: String)]) -> Int32? {
+    /// - Parameter staysOpen: whether the call lasts until `cancel`. etcd's proxy ends a stream when its client sends no more.
+    package func start(
+        _ path: String, messages: [[UInt8]], metadata: [(name: String, value: String)], staysOpen: Bool = false
+    ) -> Int32? {
         var body = ByteWriter()
         for message in messages {
             body.write(false)
             body.write(UInt32(message.count).byteSwapped)
             body.writeRaw(message)
         }
-        guard let id = session.request(headers: [(":path", path)] + head + metadata, body: body.bytes) else {
+        guard
+            let id = session.request(
+                headers: [(":path", path)] + head + metadata, body: body.bytes, staysOpen: staysOpen)
+        else {
             return nil
         }
         calls[id] = Call()

@@ -23,6 +23,7 @@ package enum HTTP2Event: Equatable, Sendable {
     private struct Stream {
         var unsentBody = ByteQueue()
         var headerBytes = 0
+        var staysOpen = false
     }
 
     private var handle: OpaquePointer?
@@ -59,11 +60,12 @@ package enum HTTP2Event: Equatable, Sendable {
 
     /// Opens a stream, or returns `nil` if the connection takes no more.
     /// - Parameter headers: in lower case, with the pseudo-headers first.
-    package func request(headers: [(name: String, value: String)], body: [UInt8]) -> Int32? {
+    package func request(headers: [(name: String, value: String)], body: [UInt8], staysOpen: Bool = false) -> Int32? {
         let texts = headers.flatMap { [$0.name.utf8, $0.value.utf8] }
         let stream = unsafe concord_http2_request(handle, Array(texts.joined()), texts.map(\.count), headers.count)
         guard stream > 0 else { return nil }
         streams[stream, default: Stream()].unsentBody.append(body)
+        streams[stream]?.staysOpen = staysOpen
         return stream
     }
 
@@ -114,6 +116,9 @@ package enum HTTP2Event: Equatable, Sendable {
 
     private func takeBody(of stream: Int32, atMost capacity: Int) -> (bytes: [UInt8], isLast: Bool) {
         let count = streams[stream]?.unsentBody.count ?? 0
-        return (streams[stream]?.unsentBody.take(min(count, capacity)) ?? [], count <= capacity)
+        return (
+            streams[stream]?.unsentBody.take(min(count, capacity)) ?? [],
+            count <= capacity && streams[stream]?.staysOpen != true
+        )
     }
 }

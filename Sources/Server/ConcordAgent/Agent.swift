@@ -19,6 +19,7 @@ package final class Agent: Sendable {
     let loop: AgentLoop
     let log: Logger
     let tls: TLSContextSource?
+    let consulTLS: TLSContextSource?
     let orders: Mailbox<LinkOrder>
     private let hostRules: Endpoints
     private let readingsCount = Mutex(0)
@@ -58,6 +59,9 @@ package final class Agent: Sendable {
         log = try Logger(minimum: configuration.minimumLogLevel)
         let usesTLS = configuration.members.contains(where: \.usesTLS)
         tls = usesTLS ? try TLSContextSource(.client, files: configuration.tls) : nil
+        // Without files of its own, this would cost every agent the time and memory to load the system's authorities.
+        let hasFiles = configuration.consulTLS.authorities != nil || configuration.consulTLS.identity != nil
+        consulTLS = hasFiles ? try TLSContextSource(.client, files: configuration.consulTLS) : nil
         orders = Mailbox(waking: wakeup)
         loop = try AgentLoop(configuration, link: orders, log: log)
     }
@@ -175,6 +179,10 @@ package final class Agent: Sendable {
         }
         guard request.method != .other, request.path.starts(with: "/") else {
             return Problem(.invalidRequest, "an agent passes on only the usual methods, for a path")
+        }
+        guard request.headers.count("concord-passed") == 0 else {
+            return Problem(
+                .internal, "the move names an agent of Concord as Consul; run it with the URLs of Consul's servers")
         }
         guard passed.isAnonymous, !mayPassOnAnonymous else { return nil }
         return Problem(.recovering, "the agent has yet to attach its machine to the cluster")

@@ -17,6 +17,8 @@ package struct AgentConfiguration: Sendable {
     /// Reads `members` again, if they come from a file.
     package var readMembers: (@Sendable () throws -> [MemberURL])?
     package var tls = TLSFiles()
+    /// For the requests that a move sends on to Consul.
+    package var consulTLS = TLSFiles()
     package var tokenFile: String?
     /// The token of DNS queries and of callers that send none.
     package var anonymousTokenFile: String?

@@ -23,6 +23,8 @@ final class AgentServer {
     private let link: ClusterLink
     private let ports: CallerPorts
     private let requests: CallerRequests
+    /// The ports that Consul's agent still has.
+    private var awaitedCount = 0
 
     init(_ agent: Agent, signals: consuming SignalSource, _ events: AgentEvents) {
         self.agent = agent
@@ -36,9 +38,10 @@ final class AgentServer {
     func start() throws(SystemError) {
         let (configuration, loop) = (agent.configuration, agent.loop)
         let wanted = [configuration.listen, configuration.consulListen, configuration.dnsListen]
-        let first = try open(wanted)
+        let (first, awaited) = try openAtStart(wanted)
+        let numbers = zip(first.numbers, awaited).map { $0 ?? $1?.port }
         // A check must not borrow the token of anonymous callers.
-        let prober = try Prober(allowList: .ofAgents, ownPorts: first.numbers.compactMap { $0 }, waking: loop.wakeup)
+        let prober = try Prober(allowList: .ofAgents, ownPorts: numbers.compactMap { $0 }, waking: loop.wakeup)
         try Thread.start(name: "core") { loop.run(prober) }.detach()
         // Callers that start with the machine wait for a moment, instead of being refused.
         try turn(for: AgentLimits.connectMilliseconds) {
@@ -48,10 +51,14 @@ final class AgentServer {
         try Thread.start(name: "watch") { [agent] in agent.watch(pausingOn: pause) }.detach()
         link.beginTending()
         try serve(first)
+        takeOver(awaited)
         for host in configuration.otherHosts {
-            try serve(open(first.numbers.map { $0.map { HostAndPort(host: host, port: $0) } }))
+            let (set, rest) = try openAtStart(numbers.map { $0.map { HostAndPort(host: host, port: $0) } })
+            try serve(set)
+            takeOver(rest)
         }
-        let texts = zip(wanted, first.numbers).map { address, number -> LogValue in
+        if awaitedCount > 0 { keepTryingConsul() }
+        let texts = zip(wanted, numbers).map { address, number -> LogValue in
             guard let address, let number else { return .text("off") }
             return .text("\(HostAndPort(host: address.host, port: number))")
         }
@@ -86,6 +93,55 @@ final class AgentServer {
     }
 
     // MARK: Ports
+
+    /// During a move, Consul's agent may run beside this one, and keeps its ports until it stops.
+    /// - Returns: also the addresses that are to be taken over.
+    private func openAtStart(_ addresses: [HostAndPort?]) throws(SystemError) -> (PortSet, awaited: [HostAndPort?]) {
+        do {
+            return (try open(addresses), [nil, nil, nil])
+        } catch {
+            guard error.isAddressInUse else { throw error }
+            let own = try open([addresses[0], nil, nil])
+            var isMoving: Bool?
+            requests.passage.ask { isMoving = $0.map { $0.passage != Passage.none } ?? false }
+            try turn(for: AgentLimits.connectMilliseconds) { isMoving != nil }
+            guard isMoving == true else { throw error }
+            agent.log.info("agent_awaits_ports", [("reason", .text("\(error)"))])
+            return (own, [nil, addresses[1], addresses[2]])
+        }
+    }
+
+    private func takeOver(_ addresses: [HostAndPort?]) {
+        for index in addresses.indices where addresses[index] != nil {
+            awaitedCount += 1
+            keepTrying(addresses.indices.map { $0 == index ? addresses[index] : nil })
+        }
+    }
+
+    private func keepTrying(_ addresses: [HostAndPort?]) {
+        guard let set = try? open(addresses), (try? serve(set)) != nil else {
+            events.after(AgentLimits.switchPollMilliseconds) { [self] in keepTrying(addresses) }
+            return
+        }
+        awaitedCount -= 1
+        if awaitedCount == 0 { agent.log.info("agent_took_ports") }
+    }
+
+    /// The operator should learn before Consul's agent stops if this one could not pass requests on.
+    private func keepTryingConsul() {
+        requests.passage.ask { [self] order in
+            let report = { [self] (reason: String?) in
+                agent.loop.post(.fault(.consul, reason.map { "it cannot reach Consul; check --consul-ca: \($0)" }))
+                guard awaitedCount > 0 || reason != nil else { return }
+                events.after(AgentLimits.watchMilliseconds) { [self] in keepTryingConsul() }
+            }
+            if let order, order.passage == .pass {
+                requests.passage.tryConsul(order, then: report)
+            } else {
+                report(nil)
+            }
+        }
+    }
 
     /// - Parameter addresses: those of Concord's API, Consul's API and DNS.
     private func open(_ addresses: [HostAndPort?]) throws(SystemError) -> PortSet {

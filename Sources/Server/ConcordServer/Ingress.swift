@@ -63,11 +63,11 @@ final class Ingress {
         try addDNS(configuration, beside: listener, log: log)
 
         let zooKeeper = all.zooKeeper
-        if let address = configuration.zooKeeper?.0 {
+        zooKeeper.descriptors = { [weak self] in (self?.descriptorsCount ?? 0, ProcessEnvironment.descriptorLimit) }
+        if let address = configuration.zooKeeper?.address {
             let (opened, text) = try listen(address, flag: "--zookeeper-listen", beside: listener)
             zooKeeper.settings.port = opened.port
             serve("zookeeper", zooKeeper, on: opened, connectionsMax: ZooKeeperLimits.connectionsMax)
-            zooKeeper.descriptors = { [weak self] in (self?.descriptorsCount ?? 0, ProcessEnvironment.descriptorLimit) }
             log.info("zookeeper_listening", [("address", .text(text))])
         }
         if zooKeeper.settings.kerberos != nil {
@@ -79,6 +79,7 @@ final class Ingress {
         }
         if let address = configuration.zooKeeper?.plainAddress {
             let (opened, text) = try listen(address, flag: "--zookeeper-plain-listen", beside: listener)
+            if configuration.zooKeeper?.address == nil { zooKeeper.settings.port = opened.port }
             serve("zookeeper-plain", zooKeeper, on: opened, connectionsMax: ZooKeeperLimits.connectionsMax).tls = nil
             log.info("zookeeper_plain_listening", [("address", .text(text))])
         }

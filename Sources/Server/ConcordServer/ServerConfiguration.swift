@@ -44,7 +44,7 @@ package struct ServerConfiguration: Sendable {
     var consul = ConsulSettings()
     var servesEtcd = false
     var etcd = EtcdSettings.withLibcrypto
-    var zooKeeper: (address: HostAndPort, settings: ZooKeeperSettings, plainAddress: HostAndPort?)?
+    var zooKeeper: (address: HostAndPort?, settings: ZooKeeperSettings, plainAddress: HostAndPort?)?
     var slowRequestMilliseconds = UInt64.max
     var connectionsPerAddress: Int?
     var ioThreads = 0

@@ -3,7 +3,7 @@ internal import ConcordModel
 /// Copies a source to a target while the source is in use. See docs/internals/decisions/0070.
 ///
 /// Steps alternate between reading the source's changes, and comparing one page of both sides at the position that those
-/// have led to. Passes are repeated until one finds no difference. Nothing is stored: after a restart or a gap in the
+/// have led to. Passes are repeated until one finds no difference. After a restart or a gap in the
 /// changes, another pass finds what was missed. After a failure, the caller only takes the next step.
 package struct Copier<Source: CopySource, Target: CopyTarget>: CopyProcess where Source.Entry == Target.Entry {
     private typealias Change = CopiedChange<Source.Entry>
@@ -16,7 +16,8 @@ package struct Copier<Source: CopySource, Target: CopyTarget>: CopyProcess where
     /// What is known of the last reading of changes, until a page or the end has used it.
     private struct Reading {
         let startedAt: UInt64
-        /// Whether it began after the goal became `finish`, and has reached the source's head.
+        let hasReachedHead: Bool
+        /// Whether it began after the source was closed.
         let isFinal: Bool
     }
 
@@ -31,14 +32,12 @@ package struct Copier<Source: CopySource, Target: CopyTarget>: CopyProcess where
     private var reading: Reading?
     /// The names that must be read and written again.
     private var lost: Set<Key> = []
-    /// The names of failed writes, which may have taken effect after later ones.
-    private var doubts: Set<Key> = []
-    /// `nil` from the sight of a writer to the next step, since the time of a step is that of its start.
-    private var quietSince: UInt64?
+    private var ending: Ending
     /// Once set, the target may be in use, and nothing else is written.
     private var isFinishing = false
 
-    package init(from source: Source, to target: Target, goal: CopyGoal) {
+    package init(from source: Source, to target: Target, fence: any SourceFence, goal: CopyGoal) {
+        ending = Ending(fence)
         self.source = source
         self.target = target
         self.goal = goal
@@ -57,15 +56,17 @@ package struct Copier<Source: CopySource, Target: CopyTarget>: CopyProcess where
         }
     }
 
-    /// After the end, tidies the target, and returns whether a program has written to the source since the copy's position.
-    package func close() throws(CopyFailure) -> Bool {
+    package func close() throws(CopyFailure) -> CopyAftermath {
         precondition(progress.stage == .finished, "only a finished copy is closed")
-        try target.tidy()
-        return try source.changes(after: progress.position).hasWriter
+        let holders = try ending.fence.seal()
+        var found = try source.changes(after: progress.position)
+        while !found.hasWriter, found.position < found.head { found = try source.changes(after: found.position) }
+        try target.tidy(at: found.hasWriter ? progress.position : found.position)
+        return CopyAftermath(lateWrites: found.hasWriter ? found.written : nil, holders: holders, after: progress)
     }
 
     private mutating func advance(now: UInt64) throws(CopyFailure) -> CopyOutcome {
-        quietSince = quietSince ?? now
+        ending.beginStep(now: now)
         guard let position else {
             let head = try source.head()
             try target.begin(at: head)
@@ -74,14 +75,14 @@ package struct Copier<Source: CopySource, Target: CopyTarget>: CopyProcess where
             return .busy
         }
         if isFinishing { return try handOver(at: position) }
-        try target.tend(now: now, isLast: false)
+        try target.tend(now: now, position: position, isLast: false)
+        if goal != .copy { try ending.fence.tend(now: now) }
         lost.formUnion(target.takeLostNames())
         if !pending.isEmpty {
             try writeSome()
             return .busy
         }
         guard let reading else {
-            try checkTarget()
             try readChanges(after: position, now: now)
             return .busy
         }
@@ -94,30 +95,23 @@ package struct Copier<Source: CopySource, Target: CopyTarget>: CopyProcess where
         self.reading = nil
         if let pass { return try comparePage(of: pass, at: position) }
         if goal == .copy { return .done }
-        let isQuiet = reading.startedAt >= (quietSince ?? now) + CopyLimits.quietMilliseconds
-        guard reading.isFinal, isQuiet else { return progress.lag > 0 ? .busy : .idle }
+        guard goal.ends, reading.hasReachedHead else { return progress.lag > 0 ? .busy : .idle }
+        guard try ending.advance(goal: goal, seenUntil: reading.startedAt, now: now, &progress) else { return .idle }
+        guard reading.isFinal else { return .busy }
         return try finish(at: position, now: now)
     }
 
     // MARK: Following
 
-    /// A pass that has found a difference is repeated anyway, so the bulk of the copy is not read back.
-    private mutating func checkTarget() throws(CopyFailure) {
-        if let pass, pass.cursor == .root || progress.differences > 0 { return }
-        guard goal != .copy, try !target.findStrayWrites() else { return }
-        if pass != nil { pass?.hasGap = true } else { beginComparison() }
-    }
-
     private mutating func readChanges(after old: UInt64, now: UInt64) throws(CopyFailure) {
         let found = try source.changes(after: old)
         position = found.position
         pending = (found.changes ?? [])[...]
-        reading = Reading(startedAt: now, isFinal: goal == .finish && found.position >= found.head)
+        reading = Reading(
+            startedAt: now, hasReachedHead: found.position >= found.head, isFinal: progress.closure != nil)
         progress.lag = found.head - min(found.head, progress.position)
         progress.isSourceUnchanged = progress.isSourceUnchanged && found.position == old
-        progress.awaitsWriters = found.hasWriter && goal == .finish && pass == nil
-        progress.lastWritten = found.lastWritten
-        if found.hasWriter { quietSince = nil }
+        if found.hasWriter { ending.noteWriter(of: found.written) }
         guard found.changes == nil else { return }
         progress.gaps += 1
         // A pass that began anew at each gap might never reach the last entries.
@@ -131,13 +125,7 @@ package struct Copier<Source: CopySource, Target: CopyTarget>: CopyProcess where
             return bytes <= CopyLimits.bytesPerWriteMax
         }
         let changes = Array(pending.prefix(max(1, fitting.count)))
-        do {
-            try target.write(changes)
-        } catch {
-            if doubts.count > CopyLimits.doubtsMax { doubts = [] }
-            doubts.formUnion(changes.map(\.name))
-            throw error
-        }
+        try target.write(changes)
         pending = pending.dropFirst(changes.count)
     }
 
@@ -196,10 +184,10 @@ package struct Copier<Source: CopySource, Target: CopyTarget>: CopyProcess where
 
     // MARK: Finishing
 
-    /// The work here follows the number of failures and leases. Only the two counts depend on the number of entries.
+    /// The work here follows the number of leases. Only the two counts depend on the number of entries.
     private mutating func finish(at position: UInt64, now: UInt64) throws(CopyFailure) -> CopyOutcome {
-        try target.tend(now: now, isLast: true)
-        lost.formUnion(target.takeLostNames() + doubts)
+        try target.tend(now: now, position: position, isLast: true)
+        lost.formUnion(target.takeLostNames())
         while !lost.isEmpty {
             guard try repair(at: position) else { return .idle }
             while !pending.isEmpty { try writeSome() }

@@ -32,8 +32,13 @@ package struct SourceChanges<Entry: CopiedEntry> {
     var head: UInt64
     /// Whether a program may have made any of the changes, rather than an expiry.
     var hasWriter: Bool
-    /// The name of the last such change, if the source can tell.
-    var lastWritten: Key?
+    /// The names of the last few such changes, if the source can tell.
+    var written: [Key] = []
+
+    mutating func noteWriter(of name: Key) {
+        hasWriter = true
+        if !written.contains(name) { written = written.suffix(CopyLimits.namedWritesMax - 1) + [name] }
+    }
 }
 
 /// Why a step of a copy has failed.
@@ -41,6 +46,12 @@ package enum CopyFailure: Error, Equatable, Sendable {
     /// A later step may succeed. A write may have taken effect, or may yet do so.
     case unavailable(String)
     case refused(String)
+
+    package var text: String {
+        switch self {
+        case .unavailable(let text), .refused(let text): text
+        }
+    }
 }
 
 /// The service that is copied. A position is a revision of it, and no call changes it.
@@ -56,27 +67,27 @@ package protocol CopySource {
 }
 
 /// The service that is written to. Every call may be repeated after a failure.
-package protocol CopyTarget {
+package protocol CopyTarget<Entry> {
     associatedtype Entry: CopiedEntry
 
     /// Claims the target, or takes over from an earlier run.
     func begin(at position: UInt64) throws(CopyFailure)
-    /// Does the upkeep of leases.
+    /// Does the upkeep of the claim and of leases, and throws if another client has written to the target.
+    /// - Parameter position: how far the next writes go.
     /// - Parameter isLast: whether the copy is about to finish, so that nothing may be put off.
-    func tend(now: UInt64, isLast: Bool) throws(CopyFailure)
+    func tend(now: UInt64, position: UInt64, isLast: Bool) throws(CopyFailure)
     /// Returns the names that the target has lost by itself since the last call.
     func takeLostNames() -> [Key]
-    /// Looks for other clients' writes since the first page was last read, whose names then count as lost.
-    /// - Returns: false if some may have been missed.
-    func findStrayWrites() throws(CopyFailure) -> Bool
     func page(from name: Key, before end: Key?) throws(CopyFailure) -> CopiedPage<Entry>
     /// Whether `held` is all that this target can keep of `wanted`.
     func isCopy(_ held: Entry, of wanted: Entry) -> Bool
+    /// A write that has failed takes no effect after a later one.
     /// - Parameter changes: in order, and no name twice.
     func write(_ changes: [CopiedChange<Entry>]) throws(CopyFailure)
     func count() throws(CopyFailure) -> UInt64
     /// Hands the target over to its clients.
     func finish(at position: UInt64) throws(CopyFailure)
     /// Removes what only the copy has needed. Clients need not wait for this.
-    func tidy() throws(CopyFailure)
+    /// - Parameter position: up to which the source has had no late writer.
+    func tidy(at position: UInt64) throws(CopyFailure)
 }

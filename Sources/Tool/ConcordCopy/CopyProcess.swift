@@ -6,8 +6,12 @@ package enum CopyGoal: Sendable {
     case copy
     /// Keep the target equal to the source.
     case follow
-    /// The same, until the source has no writer. Then hand the target over.
+    /// The same, until the source has neither holders nor writers. Then close it, and hand the target over.
     case finish
+    /// The same without waiting for them.
+    case force
+
+    package var ends: Bool { self == .finish || self == .force }
 }
 
 package enum CopyOutcome: Sendable { case busy, idle, done }
@@ -21,8 +25,23 @@ package protocol CopyProcess {
 
     /// - Parameter now: milliseconds on a monotonic clock.
     mutating func step(now: UInt64) throws(CopyFailure) -> CopyOutcome
-    /// After the end, returns whether a program has written to the source since the copy's position.
-    func close() throws(CopyFailure) -> Bool
+    /// After the end, seals the source and looks for late writes. It may be called again after a failure.
+    func close() throws(CopyFailure) -> CopyAftermath
+}
+
+package struct CopyAftermath: Equatable, Sendable {
+    /// What programs have written to the source after the copy's position; `nil` if nothing.
+    package var lateWrites: [Key]?
+    /// The programs that may still believe that they hold something at the source.
+    package var holders: [Holder]
+
+    package init(lateWrites: [Key]?, holders: [Holder], after progress: CopyProgress) {
+        self.lateWrites = lateWrites
+        let isClosed = progress.closure?.isClosed == true
+        self.holders = holders + progress.holders.filter { $0.fate == .goesOn || $0.fate == .isEvicted && !isClosed }
+    }
+
+    package var isClean: Bool { lateWrites == nil && holders.isEmpty }
 }
 
 package struct CopyProgress: Equatable, Sendable {
@@ -48,8 +67,15 @@ package struct CopyProgress: Equatable, Sendable {
     package var gaps = 0
     /// Whether the source is still at the position of the first step.
     package var isSourceUnchanged = true
-    /// Whether the copy would have finished, if the source had no writer.
-    package var awaitsWriters = false
-    /// The name of a recent write, by which the operator can find the writer.
-    package var lastWritten: Key?
+    /// What the end waits for. Once the source is closed, what it was forced past.
+    package var holders: [Holder] = []
+    package var recentWrites: [Key] = []
+    /// How much longer the source must have no writer.
+    package var quietInMilliseconds: UInt64 = 0
+    /// The time from the operator's word to the end of that wait.
+    package var waitedMilliseconds: UInt64 = 0
+    /// `nil` until then.
+    package var closure: SourceClosure?
+
+    package init() {}
 }

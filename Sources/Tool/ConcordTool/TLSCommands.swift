@@ -109,7 +109,7 @@ extension ValueParser where Value == String {
     /// A name that is also safe as the name of a directory.
     fileprivate static var certificateName: Self {
         Self(placeholder: "NAME", expectation: "a name of letters, digits, '-', '_' and '.', at most 64 of them") {
-            let isPlain = $0.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-_.".contains($0)) }
+            let isPlain = $0.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-_.:@".contains($0)) }
             return isPlain && (1...64).contains($0.count) && $0 != "." && $0 != ".." ? $0 : nil
         }
     }

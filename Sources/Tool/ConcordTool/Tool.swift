@@ -93,7 +93,9 @@ package struct Tool: Sendable {
         options.program = program.map { String($0.split(separator: "/").last ?? "") }
         let defaultSeconds =
             switch parsed.command.first {
-            case "import", "import-etcd", "import-zookeeper", "export", "export-etcd", "export-zookeeper": 60
+            case "import", "import-etcd", "import-zookeeper", "export", "export-etcd", "export-zookeeper",
+                "import-consul", "export-consul":
+                60
             case "snapshot": 30
             default: 10
             }
@@ -186,6 +188,9 @@ package struct Tool: Sendable {
         case "import": try await importFiles()
         case "import-etcd": try await importEtcd()
         case "import-zookeeper": try await copyZooKeeper(isImport: true)
+        case "import-consul": try await copyConsul(isImport: true)
+        case "export-consul": try await copyConsul(isImport: false)
+        case "moves": try await manageMoves()
         case "export": try await exportFiles()
         case "export-etcd": try await exportEtcd()
         case "export-zookeeper": try await copyZooKeeper(isImport: false)

@@ -95,8 +95,8 @@ package enum ToolDeclaration {
         subcommands: [
             get, put, remove, list, tree, transaction, history, diff, undoChanges, topic, watch, lock, locks, schedules,
             elect, semaphore, guardPath, guards, lease, service, machines, status, doctor, top, usage, quota, settings,
-            member, leader, snapshot, importFiles, importEtcd, importZooKeeper, exportFiles, exportEtcd,
-            exportZooKeeper, tls,
+            member, leader, snapshot, importFiles, importEtcd, importZooKeeper, importConsul, exportFiles, exportEtcd,
+            exportZooKeeper, exportConsul, moves, tls,
             AccessDeclaration.token, AccessDeclaration.role, completion,
         ],
         advice: [

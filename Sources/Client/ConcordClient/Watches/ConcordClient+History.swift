@@ -48,7 +48,22 @@ extension ConcordClient {
     public func history(
         of path: String, at revision: UInt64? = nil, limit: Int? = nil, consistency: Consistency = .linearizable
     ) async throws(ConcordError) -> NodeHistory {
-        var target = try RequestTarget(node: path)
+        try await history(at: RequestTarget(node: path), consistency, revision, limit: limit)
+    }
+
+    /// The same for a key that is written as `etcd:KEY` or `consul:KEY`.
+    package func history(ofFlatKey key: String, at revision: UInt64?, limit: Int) async throws(ConcordError)
+        -> NodeHistory
+    {
+        var target = RequestTarget("/v1/undo")
+        target.add("prefix", key)
+        return try await history(at: target, .linearizable, revision, limit: limit)
+    }
+
+    private func history(at start: RequestTarget, _ consistency: Consistency, _ revision: UInt64?, limit: Int?)
+        async throws(ConcordError) -> NodeHistory
+    {
+        var target = start
         target.add("history")
         target.add(consistency)
         if let revision { target.add("revision", "\(revision)") }

@@ -2,12 +2,14 @@ package enum CapacityQuery: Equatable, Sendable {
     /// What lies one level below a prefix, or without one, what each key space and table holds.
     case usage(KeyPrefix?, limit: Int)
     case quotas
+    case moves
 }
 
 package enum CapacityAnswer: Equatable, Sendable {
     /// The largest rows first. What they lack of the total is in smaller ones.
     case usage(total: Usage, rows: [UsageRow])
     case quotas([QuotaUse])
+    case moves([Move])
 }
 
 /// What some keys count towards the limits of the state and of the history.

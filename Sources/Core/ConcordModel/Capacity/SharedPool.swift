@@ -78,7 +78,7 @@ extension Operation {
     /// Whether the operation manages the cluster or its tokens. Its retry record then has room of its own.
     package var isAdministration: Bool {
         switch self {
-        case .changeSettings, .changeMembers, .cancelMemberChange, .access, .capacity, .sighting: true
+        case .changeSettings, .changeMembers, .cancelMemberChange, .access, .capacity, .sighting, .move: true
         case .put, .createSequential, .increment, .delete, .raiseFeatureLevel, .memberInfo, .lease, .lock, .pathGuard,
             .service, .transaction, .topic, .expireNodes, .zooKeeper, .etcd, .consul, .undo:
             false

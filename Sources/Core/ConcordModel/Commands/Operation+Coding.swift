@@ -80,6 +80,7 @@ extension Operation {
         case 59...62: self = .lock(.schedule(try ScheduleOperation(kind: kind, decoding: &reader)))
         case 64...72: self = .access(try AccessOperation(kind: kind, decoding: &reader))
         case 73...74: self = .sighting(try SightingOperation(kind: kind, decoding: &reader))
+        case 75: self = .move(try MoveOperation(decoding: &reader))
         case 80...86: self = .etcd(try EtcdOperation(kind: kind, decoding: &reader))
         case 90...95: self = .consul(try ConsulOperation(kind: kind, decoding: &reader))
         case 96...100: self = .service(.machine(try MachineOperation(kind: kind, decoding: &reader)))
@@ -99,6 +100,7 @@ extension Operation {
         case .cancelMemberChange: 19
         case .memberInfo: 20
         case .undo: 23
+        case .move: 75
         case .sighting(let operation): operation.kindByte
         case .lease(let lease): lease.kindByte
         case .lock(let lock): lock.kindByte
@@ -153,6 +155,7 @@ extension Operation {
         case .consul(let operation): operation.encodeBody(into: &writer)
         case .capacity(let operation): operation.encodeBody(into: &writer)
         case .undo(let operation): operation.encodeBody(into: &writer)
+        case .move(let operation): operation.encodeBody(into: &writer)
         case .sighting(let operation): operation.encodeBody(into: &writer)
         }
     }

@@ -34,6 +34,7 @@ extension Operation {
         case .etcd: EtcdLimits.featureLevel
         case .undo: UndoLimits.featureLevel
         case .sighting: SightingLimits.featureLevel
+        case .move: MoveLimits.featureLevel
         case .capacity: CapacityLimits.featureLevel
         case .consul(let operation): operation.featureLevel
         case .access(.setRole(let role)) where role.needsLevel4: EtcdLimits.featureLevel
@@ -62,7 +63,7 @@ extension Operation {
             true
         case .put, .createSequential, .increment, .delete, .changeSettings, .changeMembers, .cancelMemberChange,
             .lease, .lock, .pathGuard, .service, .transaction, .topic, .access, .zooKeeper, .etcd, .consul, .capacity,
-            .undo, .sighting:
+            .undo, .sighting, .move:
             false
         }
     }
@@ -81,7 +82,7 @@ extension Operation {
         case .consul(let operation): operation.isBulk
         case .put, .createSequential, .increment, .changeSettings, .raiseFeatureLevel, .changeMembers,
             .cancelMemberChange, .memberInfo, .lease, .lock, .pathGuard, .service, .topic, .access, .capacity,
-            .sighting:
+            .sighting, .move:
             false
         }
     }
@@ -94,7 +95,7 @@ extension Operation {
             true
         case .put, .createSequential, .increment, .delete, .changeSettings, .raiseFeatureLevel, .memberInfo, .lease,
             .lock, .pathGuard, .service, .transaction, .topic, .access, .expireNodes, .zooKeeper, .etcd, .consul,
-            .capacity, .undo, .sighting:
+            .capacity, .undo, .sighting, .move:
             false
         }
     }
@@ -113,7 +114,7 @@ extension Operation {
             .lock(.schedule(.startOccurrence)):
             true
         case .delete, .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .lease,
-            .lock, .pathGuard, .service, .topic, .access, .expireNodes, .capacity, .sighting:
+            .lock, .pathGuard, .service, .topic, .access, .expireNodes, .capacity, .sighting, .move:
             false
         }
     }

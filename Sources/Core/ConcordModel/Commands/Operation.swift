@@ -157,4 +157,5 @@ package enum Operation: Equatable, Sendable {
     indirect case capacity(CapacityOperation)
     indirect case undo(UndoOperation)
     indirect case sighting(SightingOperation)
+    indirect case move(MoveOperation)
 }

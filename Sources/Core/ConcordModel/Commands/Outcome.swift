@@ -171,6 +171,8 @@ package enum RefusalCode: UInt8, Sendable, CaseIterable {
     case accessRule = 45
     /// A run for a named time is not possible; `number` is the `NamedRunRule`.
     case namedRunRule = 46
+    /// `number` is the `MoveRule`.
+    case moveRule = 47
 }
 
 package struct Refusal: Equatable, Sendable {

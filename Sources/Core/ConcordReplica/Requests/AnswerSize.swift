@@ -34,6 +34,7 @@ extension QueryResult {
         case .capacity(.usage(_, let rows)): 4 * size(of: rows) { $0.name.utf8.count }
         case .undo(.keys(let page)): 4 * size(of: page.keys) { $0.sentBytes }
         case .undo(.room(let rooms, _)): 4 * size(of: rooms) { $0.prefix?.stored.count ?? 0 }
+        case .capacity(.moves(let moves)): 4 * size(of: moves) { $0.note.utf8.count + 32 * $0.spared.count }
         case .capacity(.quotas(let uses)): 4 * size(of: uses) { $0.quota.prefix.stored.count }
         case .coordination(.schedule(let record)): 4 * size(of: record?.runs ?? []) { $0.process.count }
         case .coordination(.schedules(let records)):

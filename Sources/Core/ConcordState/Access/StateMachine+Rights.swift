@@ -153,7 +153,7 @@ extension StateMachine {
             missing(toEnd: Right(.write, service: instance.service), of: lease, caller)
         case .topic(.publish(let topic, _)): missing(Right(.topics, .write, topic), caller)
         case .topic(.retain(let topic, _)), .topic(.delete(let topic)): missing(Right(.topics, .admin, topic), caller)
-        case .changeSettings, .changeMembers, .cancelMemberChange, .capacity(.setQuota):
+        case .changeSettings, .changeMembers, .cancelMemberChange, .capacity(.setQuota), .move:
             missing(Right(.cluster, .admin), caller)
         case .access, .sighting(.ofMember): missing(Right(.auth, .admin), caller)
         case .sighting(.backupJob): missing(Right(.backups, .read), caller)
@@ -191,8 +191,10 @@ extension StateMachine {
 
     /// A refusal for a stale fencing token reveals the lock's current one.
     @inline(__always) private func missing(for tokens: [LockToken], _ caller: Identity) -> Right? {
-        for token in tokens where !caller.allows(Right(.locks, .read, token.lock)) {
-            return Right(.locks, .read, token.lock)
+        for token in tokens {
+            let isOfMove = token.lock == Move.lock && featureLevel >= MoveLimits.featureLevel
+            let right = isOfMove ? Right(.cluster, .admin) : Right(.locks, .read, token.lock)
+            if !caller.allows(right) { return right }
         }
         return nil
     }
@@ -242,6 +244,8 @@ extension StateMachine {
         switch query {
         case .node(let query): missing(Right(.read, node: query.key), caller)
         case .list(let query): missing(Right(.read, node: query.key), caller)
+        case .history(let query) where query.key.storage.first == Key.etcdMark:
+            missing(for: .reading(EtcdRange(Array(query.key.bytes.dropFirst()))), caller)
         case .history(let query): missing(Right(.read, node: query.key), caller)
         case .undo(let query): missing(for: query, caller)
         case .capacity(.usage(let prefix?, _)): missing(toSee: prefix.right, caller)

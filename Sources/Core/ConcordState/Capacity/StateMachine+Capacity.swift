@@ -61,6 +61,7 @@ extension StateMachine {
     // MARK: Queries
 
     func answer(_ query: CapacityQuery, _ budget: inout StepBudget) throws(StepBudgetExceeded) -> CapacityAnswer {
+        if case .moves = query { return .moves(moves.all) }
         guard case .usage(let prefix, let limit) = query else {
             try budget.spendFromTurn(tree.quotas.records.count * StateLimits.stepsPerNode)
             return .quotas(quotas)

@@ -55,9 +55,13 @@ extension StateMachine {
             health.source = claim.isFromFile ? .file : .request
         }
         health.origin = old?.value.health?.origin ?? ConsulOrigin(node: registration.node, serviceID: serviceID)
+        let isArriving = old == nil && registration.machine != nil
+        let inherited = isArriving ? maintenanceInConsul(of: serviceID, on: registration.node) : nil
+        if let inherited { health.origin?.maintenance = inherited }
         if !registration.isNodeCheck { health.set(isNodeFailing: isFailing(node: registration.node), clock: clock) }
         let value = InstanceValue(
-            isDraining: old?.value.isDraining ?? (node.maintenance != nil), document: merged.document, health: health)
+            isDraining: old?.value.isDraining ?? ((inherited ?? node.maintenance) != nil), document: merged.document,
+            health: health)
         guard old?.key != key || old?.value != value else { return }
         if registration.isNodeCheck { try checkPace(ofInstancesOn: node, change) }
         if changesNode { try checkRoom(for: node, and: Body(key: key.bytes, value: value.bytes), change) }
@@ -147,6 +151,13 @@ extension StateMachine {
     mutating func forget(node name: [UInt8], _ change: ChangeContext) {
         guard let node = consulNode(name) else { return }
         tree.remove(Key(ConsulSpace.node.stored(node.name)), change)
+    }
+
+    /// Removes what the bridge to Consul has registered about a machine before its agent came. Its maintenance stays.
+    mutating func forgetDocument(ofNode name: [UInt8], _ change: ChangeContext) {
+        guard var node = consulNode(name), node.document != nil else { return }
+        node.document = nil
+        store(node, changesDraining: false, change)
     }
 
     // MARK: Nodes

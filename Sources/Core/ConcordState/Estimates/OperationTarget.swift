@@ -61,7 +61,7 @@ extension Operation {
         case .capacity(.setRoom(let room)):
             visit(.settings([SettingValue(.historyBytesMax, room.share(of: .historyBytesMax))]))
         case .capacity(.setQuota(let quota)): visit(.countedPrefix(quota.prefix.stored))
-        case .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .sighting(.backupJob): break
+        case .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .sighting(.backupJob), .move: break
         case .sighting(.ofMember(let shown, _)): visit(.checks(shown.count))
         case .lease(.grant): visit(.lease(nil))
         case .lease(.revoke(let lease)), .lease(.evict(let lease, _)): visit(.wholeLease(lease))

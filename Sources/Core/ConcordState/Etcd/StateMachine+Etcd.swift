@@ -133,6 +133,7 @@ extension StateMachine {
         revision = max(revision, Revision(step.finalRevision + 1))
         tree.etcd.compacted = max(tree.etcd.compacted, Int64(step.finalRevision + 1))
         tree.etcd.isImporting = false
+        if hasHeldKeys { finishMoveOfEtcd(at: step.finalRevision) }
     }
 }
 

@@ -127,7 +127,8 @@ extension Operation {
         case .service(let change): change.instance?.key
         case .topic(let change): change.topic
         case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access, .lease,
-            .lock(.expireWaits), .transaction, .expireNodes, .zooKeeper, .etcd, .consul, .capacity, .undo, .sighting:
+            .lock(.expireWaits), .transaction, .expireNodes, .zooKeeper, .etcd, .consul, .capacity, .undo, .sighting,
+            .move:
             nil
         }
     }

@@ -44,6 +44,7 @@ package enum StateImage {
         case revocation = 22
         case users = 23
         case backups = 24
+        case move = 25
 
         /// Whether the globals declare the number of such records. For later kinds, the state hash reveals a missing one.
         var isCounted: Bool { rawValue <= Kind.pathGuard.rawValue }

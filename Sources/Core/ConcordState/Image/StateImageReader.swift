@@ -97,6 +97,7 @@ package struct StateImageReader: Sendable {
                 try enterSightings(.backups, at: [])
                 guard backups != BackupHistory() else { throw .inconsistent("an empty record of backups") }
                 state.sightingTable.backups = backups
+            case .move(let move): try take(move)
             }
         }
     }
@@ -243,6 +244,15 @@ package struct StateImageReader: Sendable {
             throw .inconsistent("a revocation above the feature level")
         }
         state.accessTable.revokedCertificates.add(revocation.name, at: revocation.milliseconds)
+    }
+
+    private mutating func take(_ move: Move) throws(StateImageError) {
+        try enter(.move)
+        try checkAscending(to: UInt64.recordKey(UInt64(move.id)))
+        guard state.featureLevel >= MoveLimits.featureLevel, move.stage != .ended,
+            state.moves.all.count < MoveLimits.movesMax
+        else { throw .inconsistent("a move that no operation could have left") }
+        state.moveTable.set(state.moves.all + [move])
     }
 
     private mutating func enterSightings(_ kind: StateImage.Kind, at key: [UInt8]) throws(StateImageError) {

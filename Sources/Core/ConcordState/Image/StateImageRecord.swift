@@ -43,6 +43,7 @@ enum StateImageRecord {
     case revocation(RevocationRecord)
     case users(UsersRecord)
     case backups(BackupHistory)
+    case move(Move)
 
     /// - Parameter hasShares: whether the feature level allows accounts.
     init(decoding reader: inout ByteReader, hasShares: Bool) throws(ByteError) {
@@ -75,6 +76,7 @@ enum StateImageRecord {
         case .charge: self = .charge(try ChargeRecord(decoding: &reader))
         case .revocation: self = .revocation(try RevocationRecord(decoding: &reader))
         case .users: self = .users(try UsersRecord(decoding: &reader))
+        case .move: self = .move(try Move(decoding: &reader))
         case .backups: self = .backups(try BackupHistory(decoding: &reader))
         }
     }

@@ -44,6 +44,7 @@ struct StateRecordCursor: Sendable {
             IndexWalk(state.access.revokedCertificates.records),
             IndexWalk(state.sightings.records),
             ListWalk(state.sightings.backups == BackupHistory() ? [] : [state.sightings.backups]),
+            ListWalk(state.moves.all.map(MoveRecord.init)),
         ]
         walks.reverse()
         recordsCount = walks.reduce(0) { $0 &+ $1.count }

@@ -56,6 +56,7 @@ extension StateMachine {
             guard let instance = instance(at: key) else { continue }
             carryOver(instance, from: old, to: stored, arrival, change)
         }
+        if old == nil, awaitsConsulMachines { forgetDocument(ofNode: wanted.name, change) }
     }
 
     /// Whether an agent gets a name whose lease still runs.

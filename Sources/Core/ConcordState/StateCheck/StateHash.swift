@@ -280,7 +280,7 @@ extension StateMachine {
             tree.digest &+ tree.history.digest &+ idempotency.digest &+ idempotency.origins.digest &+ membership.digest
             &+ tree.leases.digest &+ locks.digest &+ guards.digest &+ topics.digest &+ accessVersion
             &+ tree.deadlines.digest &+ tree.etcd.digest &+ tree.quotas.digest &+ roomDigest &+ tree.charges.digest
-            &+ sightingsDigest
+            &+ sightingsDigest &+ movesDigest
         return StateSummary(
             revision: revision, epoch: epoch, featureLevel: featureLevel, nodesCount: nodesCount, bytes: stateBytes,
             historyBytes: tree.history.bytes, retriesBytes: idempotency.bytes,

@@ -54,7 +54,7 @@ extension StateMachine {
     private mutating func checkTokens(
         _ tokens: [LockToken], ofStep operation: Operation, of command: Command, _ budget: inout StepBudget
     ) throws(RefusalError) {
-        guard guards.records.count > 0 || !tokens.isEmpty else { return }
+        guard guards.records.count > 0 || hasHeldKeys || !tokens.isEmpty else { return }
         try budget.charge(StateLimits.stepsPerNode * (command.tokens.count + tokens.count))
         if case .delete(let delete) = operation, delete.recursive {
             let (lower, upper) = Tree.range(below: delete.key)

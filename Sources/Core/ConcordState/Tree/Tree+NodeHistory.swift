@@ -51,7 +51,12 @@ extension Tree {
             try budget.spend(StateLimits.stepsPerNode)
             try budget.spendFromTurn(bytes: key.count)
             if !query.withValues { event.after = event.after.map { Body(key: key, value: nil, lease: $0.lease) } }
-            page.events.append(self.event(event))
+            var shown = self.event(event)
+            if ConsulSpace(of: key) == .key {
+                shown.value = shown.value.map { Array($0.dropFirst(Body.consulHeaderBytes)) }
+            }
+            if Key.isFlat(key) { shown.key = Key(KeyPrefix.name(of: query.key)) }
+            page.events.append(shown)
             bytes += key.count + (event.after?.valueCount ?? 0)
             number = event.previousOfKey
         }

@@ -39,10 +39,12 @@ extension StateMachine {
     }
 
     private func checkMayRun(_ step: UndoStep, of command: Command) throws(RefusalError) {
-        try guards.check(command.tokens, against: locks, needed: guards.locks(guarding: step.key, andBelow: false))
-        guard step.key.storage.first == Key.etcdMark else { return }
-        if tree.etcd.isImporting { throw RefusalError(.importUnderWay) }
-        if !tree.etcd.alarms.isEmpty, step.action != .delete { throw RefusalError(.alarmRaised) }
+        try guards.check(
+            lockTokens(of: command), against: locks, needed: guards.locks(guarding: step.key, andBelow: false))
+        let isOfEtcd = step.key.storage.first == Key.etcdMark
+        if isOfEtcd, tree.etcd.isImporting { throw RefusalError(.importUnderWay) }
+        if hasHeldKeys { try checkMoves(command.tokens) { $0.contains(step.key) } }
+        if isOfEtcd, !tree.etcd.alarms.isEmpty, step.action != .delete { throw RefusalError(.alarmRaised) }
     }
 
     // MARK: Rights

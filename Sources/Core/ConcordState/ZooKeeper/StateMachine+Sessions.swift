@@ -89,7 +89,7 @@ extension StateMachine {
                     throw RefusalError(.limitExceeded, number: settings[.nodesChangedMax], setting: .nodesChangedMax)
                 }
                 try guards.check(
-                    command.tokens, against: locks, needed: guards.locks(guarding: node.key, andBelow: false))
+                    lockTokens(of: command), against: locks, needed: guards.locks(guarding: node.key, andBelow: false))
                 try write(node, overwrites: overwrites, change(.client, wallMilliseconds: command.wallMilliseconds))
             } catch {
                 tree = original

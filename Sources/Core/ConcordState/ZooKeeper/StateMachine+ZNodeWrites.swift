@@ -134,6 +134,7 @@ extension StateMachine {
     /// ZooKeeper's protocol has no place for a fencing token.
     private func checkUnguarded(_ key: Key) throws(ZooKeeperError) {
         guard guards.locks(guarding: key, andBelow: false).isEmpty else { throw .noAuth }
+        if hasHeldKeys, moveTable.holding.contains(where: { $0.contains(key) }) { throw .noAuth }
     }
 
     /// Returns the node whose ACL governs a write to `target`.

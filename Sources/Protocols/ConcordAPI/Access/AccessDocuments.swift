@@ -135,9 +135,11 @@ package struct TokenRequest: RequestDocument, Sendable {
     package var trustEarlier: Bool?
     /// Chosen by the member if absent. A client that chooses it can retry the request.
     package var secret: String?
+    /// The `SecretID` of a token of Consul, from which the id must be derived.
+    package var consulSecret: String?
 
     package static var members: [String] {
-        ["roles", "ttl", "requests_per_second", "certificate", "trust_earlier", "secret"]
+        ["roles", "ttl", "requests_per_second", "certificate", "trust_earlier", "secret", "consul_secret"]
     }
 
     package init(roles: [String]?, ttl: String?, requestsPerSecond: UInt64?) {
@@ -149,6 +151,7 @@ package struct TokenRequest: RequestDocument, Sendable {
     private enum CodingKeys: String, CodingKey {
         case roles, ttl, certificate, secret
         case trustEarlier = "trust_earlier"
+        case consulSecret = "consul_secret"
         case requestsPerSecond = "requests_per_second"
     }
 }

@@ -8,7 +8,7 @@ package enum TokenText {
     /// The largest token file that is read.
     package static let fileBytesMax = 4096
     package static let nameRule =
-        "1 to \(AccessLimits.nameBytesMax) letters, digits, '-', '_' and '.', starting with a letter or digit"
+        "1 to \(AccessLimits.nameBytesMax) letters, digits, '-', '_', '.', ':' and '@', starting with a letter or digit"
 
     private static let prefix: StaticString = "concord_"
 
@@ -28,16 +28,40 @@ package enum TokenText {
         guard let first = text.first, isAlphanumeric(first), text.count <= AccessLimits.nameBytesMax else {
             return false
         }
-        return text.allSatisfy { isAlphanumeric($0) || "-_.".utf8.contains($0) }
+        return text.allSatisfy { isAlphanumeric($0) || "-_.:@".utf8.contains($0) }
     }
 
     /// Returns the claim that a token makes, or `.invalid` if it is not well-formed.
     package static func principal(of token: ArraySlice<UInt8>) -> Principal {
+        if isUUID(token) { return principal(ofConsulSecret: token) }
         let named = token.dropFirst(prefix.utf8CodeUnitCount).dropLast(2 * secretBytes)
         guard token.starts(with: prefix), named.last == UInt8(ascii: "_"), isName(named.dropLast()),
             isSecret(token.suffix(2 * secretBytes))
         else { return .invalid }
         return Principal(token: Array(named.dropLast()), digest: SHA256.digest(token))
+    }
+
+    /// The same in Consul's API, where a secret from Consul's configuration may have any form.
+    package static func principal(ofConsul token: ArraySlice<UInt8>) -> Principal {
+        token.starts(with: prefix) ? principal(of: token) : principal(ofConsulSecret: token)
+    }
+
+    /// A token that has come from Consul keeps its secret, which has no id in it. So the id is derived from it.
+    package static func id(ofConsulSecret secret: ArraySlice<UInt8>) -> String {
+        consulIDPrefix + TokenText.secret(of: Array(SHA256.digest(("id ".utf8 + Array(secret))[...]).prefix(10)))
+    }
+
+    package static let consulIDPrefix = "consul-"
+
+    private static func principal(ofConsulSecret secret: ArraySlice<UInt8>) -> Principal {
+        Principal(token: Array(id(ofConsulSecret: secret).utf8), digest: SHA256.digest(secret))
+    }
+
+    private static func isUUID(_ text: ArraySlice<UInt8>) -> Bool {
+        text.count == 36
+            && zip("xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx".utf8, text).allSatisfy {
+                $0 == UInt8(ascii: "x") ? $1.hexadecimalValue != nil : $0 == $1
+            }
     }
 
     /// Returns where the first token in `text` is.

@@ -50,8 +50,8 @@ extension ConsulCall {
     }
 
     private func registerInCatalog(_ fields: Fields, _ name: [UInt8], keeping address: [UInt8]?) throws(ConsulReply) {
-        let work: @Sendable () throws(ConsulReply) -> [ConsulRegistration] = { () throws(ConsulReply) in
-            try RegistrationReader.catalog(fields, node: name, keeping: address)
+        let work: @Sendable () throws(ConsulReply) -> [ConsulRegistration] = { [isOfMove] () throws(ConsulReply) in
+            try RegistrationReader.catalog(fields, node: name, keeping: address, isOfBridge: isOfMove)
         }
         try compute(isLarge: request.body.count > ConsulCallLimits.inlineBodyBytes, work) { [self] registrations in
             unlessForeign(node: name) { [self] in writeInTurn(registrations[...]) }
@@ -188,6 +188,7 @@ extension ConsulCall {
     func withOwnState(needing right: Right? = nil, _ body: @escaping (StateMachine) throws(ConsulReply) -> Void) {
         if let datacenterRefusal { return respond(datacenterRefusal) }
         let answer = { [self] (state: StateMachine) throws(ConsulReply) in
+            try requireOwnKeys(in: state)
             try require(right, in: state)
             try body(state)
         }

@@ -37,6 +37,7 @@ extension ConsulCall {
         case .forceLeave: try forceLeave()
         case .reload: try allowReload()
         case .lookUpAddresses: try lookUpAddresses()
+        case .describePassage: describePassage()
         case .members: try listMembers()
         case .leader:
             // Probes take a leader's address to mean that this member can serve.

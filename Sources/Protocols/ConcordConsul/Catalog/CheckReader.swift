@@ -35,9 +35,12 @@ struct CheckReader {
     }
 
     /// Adds a check of the catalog, which keeps the status that its registration states.
-    func addStatedCheck(to registration: inout ConsulRegistration) throws(ConsulReply) {
+    func addStatedCheck(to registration: inout ConsulRegistration, expires: Bool = false) throws(ConsulReply) {
         let shown: GoJSON = ["Type": GoJSON(try fields.bytes("Type")), "Output": GoJSON(try fields.bytes("Output"))]
-        try add(.reported(ttlMilliseconds: nil), showing: shown, to: &registration)
+        let definition = try Fields(expires ? fields["Definition"] : .null, named: "Definition")
+        let ttl = try definition.milliseconds("TTL")
+        try add(.reported(ttlMilliseconds: ttl > 0 ? ttl : nil), showing: shown, to: &registration)
+        try CheckReader.addRemoval(of: definition, to: &registration)
     }
 
     func addAgentCheck(to registration: inout ConsulRegistration, _ reader: RegistrationReader) throws(ConsulReply) {
@@ -66,7 +69,10 @@ struct CheckReader {
         let check = CheckDefinition(name: "", source: source)
         let type = check.probe?.kindName ?? filedKind?.lowercased() ?? "ttl"
         try add(source, showing: ["Type": GoJSON(type)], to: &registration)
+        try CheckReader.addRemoval(of: fields, to: &registration)
+    }
 
+    private static func addRemoval(of fields: Fields, to registration: inout ConsulRegistration) throws(ConsulReply) {
         let removal = try fields.milliseconds("DeregisterCriticalServiceAfter")
         guard removal > 0 else { return }
         // Consul's minimum is a minute.

@@ -100,8 +100,10 @@ struct RegistrationReader: Sendable {
 
     /// Reads `PUT /v1/catalog/register`.
     /// - Parameter kept: the address of the node, if it exists and is to stay as it is.
+    /// - Parameter isOfBridge: whether the `TTL` in the `Definition` of a service's check counts. Consul only shows it.
     /// - Returns: one registration for each check of the node, and then one for the rest.
-    static func catalog(_ fields: Fields, node: [UInt8], keeping kept: [UInt8]?) throws(ConsulReply)
+    static func catalog(_ fields: Fields, node: [UInt8], keeping kept: [UInt8]?, isOfBridge: Bool = false)
+        throws(ConsulReply)
         -> [ConsulRegistration]
     {
         try fields.refuseOtherScopes()
@@ -150,7 +152,7 @@ struct RegistrationReader: Sendable {
                 throw .unsupported("checks of several services in one registration")
             }
             registration.serviceID = try serviceID.asName("ServiceID")
-            try reader.addStatedCheck(to: &registration)
+            try reader.addStatedCheck(to: &registration, expires: isOfBridge)
         }
         return nodeChecks + [registration]
     }

@@ -159,6 +159,8 @@ extension ConsulReply {
         case .serviceRule where refusal.number == ServiceRule.instanceIsForeign.rawValue: self = .foreignMachine
         case .serviceRule where refusal.number == ServiceRule.machineIsSilent.rawValue:
             self = .detached
+        case .moveRule:
+            self.init(409, "nothing happened: " + (MoveRule(rawValue: refusal.number ?? 0) ?? .takenOver).text)
         case .serviceRule: self.init(500, "nothing happened: the cluster has too many checks of this kind")
         default: self.init(500, "nothing happened: the request was refused as \(refusal.code)")
         }

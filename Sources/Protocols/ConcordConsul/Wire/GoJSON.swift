@@ -1,10 +1,10 @@
-import ConcordAPI
+package import ConcordAPI
 import ConcordBytes
 import ConcordState
 
 /// A JSON value. Strings are bytes, so that two spellings of one character stay different.
-enum GoJSON: Sendable {
-    typealias Members = [(name: String, value: GoJSON)]
+package enum GoJSON: Sendable {
+    package typealias Members = [(name: String, value: GoJSON)]
 
     case null
     case bool(Bool)
@@ -16,36 +16,36 @@ enum GoJSON: Sendable {
     /// An object whose names are data, so that a filter may ask for any.
     case map(Members)
 
-    init(_ bytes: some Sequence<UInt8>) { self = .string(Array(bytes)) }
+    package init(_ bytes: some Sequence<UInt8>) { self = .string(Array(bytes)) }
 
-    init(_ text: String) { self.init(text.utf8) }
+    package init(_ text: String) { self.init(text.utf8) }
 
-    init(_ number: some BinaryInteger) { self = .number("\(number)") }
+    package init(_ number: some BinaryInteger) { self = .number("\(number)") }
 
     init(strings: [[UInt8]]) { self = .array(strings.map(GoJSON.string)) }
 
-    var string: [UInt8]? { if case .string(let bytes) = self { bytes } else { nil } }
+    package var string: [UInt8]? { if case .string(let bytes) = self { bytes } else { nil } }
 
-    var elements: [GoJSON] { if case .array(let elements) = self { elements } else { [] } }
+    package var elements: [GoJSON] { if case .array(let elements) = self { elements } else { [] } }
 
-    var members: Members {
+    package var members: Members {
         switch self {
         case .object(let members), .map(let members): members
         case .null, .bool, .number, .string, .array: []
         }
     }
 
-    func integer<Number: FixedWidthInteger>() -> Number? {
+    package func integer<Number: FixedWidthInteger>() -> Number? {
         if case .number(let text) = self { Number(text) } else { nil }
     }
 
-    var isNull: Bool { if case .null = self { true } else { false } }
+    package var isNull: Bool { if case .null = self { true } else { false } }
 
-    subscript(name: String) -> GoJSON { members.last { $0.name == name }?.value ?? .null }
+    package subscript(name: String) -> GoJSON { members.last { $0.name == name }?.value ?? .null }
 
-    func adding(_ others: GoJSON) -> GoJSON { .object(members + others.members) }
+    package func adding(_ others: GoJSON) -> GoJSON { .object(members + others.members) }
 
-    var encoded: [UInt8] {
+    package var encoded: [UInt8] {
         var writer = ByteWriter()
         write(into: &writer)
         return writer.bytes
@@ -68,13 +68,13 @@ enum GoJSON: Sendable {
     }
 
     /// Like Go's decoder, this ignores what follows the first value.
-    init(parsing bytes: [UInt8]) throws(Problem) {
+    package init(parsing bytes: [UInt8]) throws(Problem) {
         var cursor = try JSONCursor(bytes)
         try self.init(&cursor, depthMax: ConsulCallLimits.jsonDepthMax)
     }
 
     /// Reads a document that this module or the native API has written.
-    init(stored bytes: [UInt8]) { self = (try? GoJSON(parsing: bytes)) ?? .null }
+    package init(stored bytes: [UInt8]) { self = (try? GoJSON(parsing: bytes)) ?? .null }
 
     /// Reads a document of the catalog as the example of a `Filter`.
     init(example write: (inout ByteWriter) -> Void) {
@@ -122,9 +122,9 @@ enum GoJSON: Sendable {
 }
 
 extension GoJSON: ExpressibleByDictionaryLiteral, ExpressibleByStringLiteral, ExpressibleByIntegerLiteral {
-    init(dictionaryLiteral members: (String, GoJSON)...) { self = .object(members) }
-    init(stringLiteral text: String) { self.init(text) }
-    init(integerLiteral number: Int) { self.init(number) }
+    package init(dictionaryLiteral members: (String, GoJSON)...) { self = .object(members) }
+    package init(stringLiteral text: String) { self.init(text) }
+    package init(integerLiteral number: Int) { self.init(number) }
 }
 
 extension ByteWriter {

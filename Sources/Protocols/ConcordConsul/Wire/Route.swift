@@ -1,3 +1,4 @@
+import ConcordAPI
 import ConcordBytes
 import ConcordHTTP
 import ConcordModel
@@ -11,7 +12,7 @@ struct Route: Sendable {
         case registerService, deregisterService, maintainService, maintainNode, agent(AgentList)
         case registerCheck, deregisterCheck, report(CheckStatus?)
         case describeAgent, describeHost, agentHealth(byID: Bool), members, leader, peers
-        case leave, forceLeave, reload, lookUpAddresses
+        case leave, forceLeave, reload, lookUpAddresses, describePassage
     }
 
     let method: HTTPMethod
@@ -77,6 +78,7 @@ struct Route: Sendable {
         Route(.put, "/v1/agent/leave", .leave),
         Route(.put, "/v1/agent/force-leave/", .forceLeave, needs: "node name"),
         Route(.put, "/v1/agent/reload", .reload),
+        Route(.get, Passage.path, .describePassage),
     ]
 
     /// Returns the positions of the routes that share the first path that matches.

@@ -77,7 +77,8 @@ private struct AccessChange {
     var token: String?
 
     static func name(in request: HTTPRequest) throws(Problem) -> [UInt8] {
-        try name(request.path.split(separator: Key.separator, omittingEmptySubsequences: false)[4])
+        let text = request.path.split(separator: Key.separator, omittingEmptySubsequences: false)[4]
+        return try name(URLComponent.decode(text) ?? [])
     }
 
     private static func name(_ text: some Collection<UInt8>) throws(Problem) -> [UInt8] {
@@ -112,6 +113,16 @@ private struct AccessChange {
         var document = try body(TokenRequest.self)
         document.roles = document.roles ?? []
         let settings = try settings(document)
+        if let secret = document.consulSecret {
+            let claim = TokenText.principal(ofConsul: ArraySlice(secret.utf8))
+            guard claim.name.elementsEqual(id), !secret.isEmpty, document.secret == nil, document.certificate == nil
+            else {
+                throw Problem(
+                    .invalidRequest,
+                    "consul_secret needs the id that is derived from it, and excludes secret and certificate")
+            }
+            return .createToken(id: id, .digest(Array(claim.digest)), settings)
+        }
         guard let name = document.certificate else {
             return .createToken(id: id, .digest(try issue(document.secret)), settings)
         }
@@ -126,7 +137,9 @@ private struct AccessChange {
     func updateToken() throws(Problem) -> AccessOperation {
         let document = try body(TokenRequest.self)
         let settings = try settings(document)
-        guard document.secret == nil, document.certificate == nil, settings != TokenSettings() else {
+        guard document.secret == nil, document.consulSecret == nil, document.certificate == nil,
+            settings != TokenSettings()
+        else {
             throw Problem(
                 .invalidRequest,
                 "send one or more of roles, ttl, requests_per_second and trust_earlier, and nothing else")

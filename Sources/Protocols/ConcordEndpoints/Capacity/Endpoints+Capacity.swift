@@ -72,6 +72,7 @@ extension ReplyWriter {
         switch answer {
         case .quotas(let uses):
             write(json: JSONDocument.encode(QuotaListDocument(quotas: uses.map { QuotaDocument($0) })), into: &writer)
+        case .moves(let moves): write(json: JSONDocument.encode(MoveListDocument(moves)), into: &writer)
         case .usage(let total, let rows):
             var document = UsageDocument(total, name: prefix?.text)
             document.rows = rows.map { UsageDocument($0) }

@@ -43,7 +43,7 @@ extension Endpoints {
             .listMachines, .readMachine, .attach, .reportOfMachine, .depart, .leave, .readVersion, .checkLive,
             .checkReady, .readAccess, .changeAccess, .removeAccess,
             .readMetrics, .readCapacity, .setQuota, .removeQuota, .readActivity, .diagnose, .undo, .readForUndo,
-            .reportBackup:
+            .reportBackup, .listMoves, .changeMove:
             preconditionFailure("a tree or cluster request was routed to the coordination handlers")
         }
     }

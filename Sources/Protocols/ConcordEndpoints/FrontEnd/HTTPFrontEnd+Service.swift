@@ -10,11 +10,11 @@ extension HTTPFrontEnd {
         request.headers.all("concord-machine").contains(where: MachineHeader.isOfCaller)
     }
 
-    /// - Returns: whether an agent has passed the request on for a client of Consul.
+    /// - Returns: whether an agent has passed the request on for a client of Consul, or the copy of a move sends it.
     @inline(never) func passForAgents(_ request: HTTPRequest, on connection: ServedConnection) -> Bool {
         let prefix = MachineHeader.consulPrefix.utf8
         guard let service = serviceOfAgents, request.path.starts(with: prefix),
-            request.headers.count("concord-machine") > 0
+            request.headers.count("concord-machine") + request.headers.count("concord-move") > 0
         else { return false }
         let inner = request.droppingPathPrefix(prefix.count)
         pass(inner, to: service, route: service.route(of: inner), on: connection)

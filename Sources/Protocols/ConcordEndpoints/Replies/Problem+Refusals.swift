@@ -176,6 +176,7 @@ extension Problem {
         case .leaseExpired, .leaseNotFound, .lockHeld, .lockNotClaimed, .guarded, .staleToken, .ownerNotSpecified,
             .ownedByNewerLease, .parentIsEphemeral, .serviceRule:
             self.init(ofCoordination: refusal, path: path)
+        case .moveRule: self.init(MoveRule(rawValue: refusal.number ?? 0) ?? .arriving, path: path)
         case .readsTooLarge, .tooMuchWork, .messageTooLarge: self.init(ofSize: refusal, path: path)
         case .unauthenticated, .forbidden, .accessRule: self.init(ofAccess: refusal, for: pending)
         case .clocksDisagree, .runInFuture, .runInProgress, .namedRunRule: self.init(ofSchedule: refusal, for: pending)
@@ -282,7 +283,7 @@ extension Problem {
             "the value is not a decimal 64-bit number as this API writes it, or the sum would not be one"
         case .sequential:
             "the next sequential names are already taken, or the client has already marked this seq as done"
-        case .increment, .put, .delete, .node, .list, .cluster, .leader, .settings, .snapshot, .backupJob,
+        case .increment, .put, .delete, .node, .list, .cluster, .leader, .settings, .snapshot, .echo,
             .changeSettings,
             .memberChange, .access, .coordination, .watch, .transaction, .nodeImport, .topic, .history, .capacity,
             .undo:

@@ -49,9 +49,9 @@ extension ReplyWriter {
             } else if case .capacity(.change(let quota)) = pending.kind {
                 begin(200, into: &writer)
                 write(json: JSONDocument.encode(QuotaDocument(quota)), into: &writer)
-            } else if case .backupJob(let report) = pending.kind {
+            } else if case .echo(let json) = pending.kind {
                 begin(200, into: &writer)
-                write(json: JSONDocument.encode(report), into: &writer)
+                write(json: json, into: &writer)
             } else if pending.kind.isMemberChange {
                 begin(200, into: &writer)
                 let number = UInt64(clamping: result.number ?? 0)
@@ -81,7 +81,7 @@ extension ReplyWriter {
             finishJSON(into: &writer) { $0.writeDeletionDocument(node, deletedCount: count) }
         case .put, .node, .list, .cluster, .leader, .settings, .snapshot, .changeSettings, .memberChange, .access,
             .coordination,
-            .watch, .transaction, .nodeImport, .topic, .history, .capacity, .undo, .backupJob:
+            .watch, .transaction, .nodeImport, .topic, .history, .capacity, .undo, .echo:
             finishJSON(into: &writer) { $0.writeNodeDocument(node, withValue: false) }
         }
     }

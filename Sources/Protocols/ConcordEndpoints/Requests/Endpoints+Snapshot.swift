@@ -33,7 +33,8 @@ extension Endpoints {
         guard report.failure != "" else { throw Problem(.invalidRequest, "failure must give a reason, or be absent") }
         report.failure = report.failure.map { HealthCheck.shortened(TokenText.redacted($0)) }
         return try write(
-            .sighting(.backupJob(failure: report.failure ?? "", periodMilliseconds: period)), .backupJob(report), .root,
+            .sighting(.backupJob(failure: report.failure ?? "", periodMilliseconds: period)),
+            .echo(JSONDocument.encode(report)), .root,
             request, parameters)
     }
 }

@@ -177,7 +177,8 @@ extension Endpoints {
     ) throws(Problem) -> EndpointDecision {
         let mayRetry = request.headers.mayContain("idempotency-key") || request.headers.mayContain("concord-client")
         let retry = mayRetry ? try IdempotencyToken(request.headers) : .none
-        let tokens = request.headers.mayContain("concord-fencing-token") ? try LockToken.list(request.headers) : []
+        var tokens = request.headers.mayContain("concord-fencing-token") ? try LockToken.list(request.headers) : []
+        if request.headers.mayContain("concord-move") { tokens = try request.adding(runTo: tokens) }
         let isDeduplicated = if case .none = retry { false } else { true }
         return .submit(
             .write(operation, retry, tokens: tokens), timeoutMilliseconds: parameters.timeoutMilliseconds,

@@ -18,10 +18,27 @@ extension Endpoints {
             throw Problem(.invalidRequest, "name the keys with ?prefix, as /PATH, etcd:TEXT or consul:TEXT")
         }
         if let path = prefix.ownKey { _ = try Endpoints.key(decoded: path) }
+        if parameters.flags.contains(.history) { return try readHistory(ofFlatKey: prefix, request, parameters) }
         let query: UndoQuery = resource == .undoRoom ? .room(prefix) : .keys(try UndoListing(prefix, parameters))
         return .submit(
             .read(.undo(query), .linearizable, minimum: .zero), timeoutMilliseconds: parameters.timeoutMilliseconds,
             PendingReply(.undo, Key(prefix.ownKey ?? []), request))
+    }
+
+    private func readHistory(ofFlatKey prefix: KeyPrefix, _ request: HTTPRequest, _ parameters: QueryParameters)
+        throws(Problem) -> EndpointDecision
+    {
+        guard !prefix.scope.hasPaths, !prefix.name.isEmpty, parameters.next == nil, parameters.milliseconds == nil
+        else {
+            throw Problem(
+                .invalidRequest, "history takes one whole key, as etcd:KEY or consul:KEY, and no time_ms or next")
+        }
+        let query = HistoryQuery(
+            key: Key(prefix.stored), at: parameters.revision, withValues: true, limit: try pageLimit(parameters),
+            bytesMax: settings.pageBytesMax)
+        return .submit(
+            .read(.history(query), .linearizable, minimum: .zero), timeoutMilliseconds: parameters.timeoutMilliseconds,
+            PendingReply(.history(withValues: true), Key(Array(prefix.text.utf8)), request))
     }
 }
 

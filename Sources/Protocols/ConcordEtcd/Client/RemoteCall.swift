@@ -30,10 +30,16 @@ package enum RemoteCall: Equatable, Sendable {
     case describeLease(Int64, withKeys: Bool)
     case listLeases
     case authenticate(user: [UInt8], password: [UInt8])
+    /// Lists the alarms, or raises one in the name of a member.
+    case alarm(RemoteAlarm?)
+    case access(RemoteAccess)
     /// Watches all keys, with their previous versions and in fragments.
     case watch(from: UInt64, asksForProgress: Bool)
 
     package var grpcPath: String { method.grpcPath }
+
+    /// Whether the client must keep its side of the call open.
+    package var isStream: Bool { method.hasRequestStream }
 
     var method: EtcdMethod {
         switch self {
@@ -46,6 +52,8 @@ package enum RemoteCall: Equatable, Sendable {
         case .describeLease: .leaseTimeToLive
         case .listLeases: .leaseLeases
         case .authenticate: .authenticate
+        case .alarm: .alarm
+        case .access(let access): access.method
         case .watch: .watch
         }
     }
@@ -85,7 +93,16 @@ package enum RemoteCall: Equatable, Sendable {
                     $0.add(2, withKeys)
                 }
             ]
-        case .listLeases: return [[]]
+        case .listLeases, .alarm(nil): return [[]]
+        case .alarm(let alarm?):
+            return [
+                ProtoWriter.message {
+                    $0.add(1, 1 as UInt64)
+                    $0.add(2, alarm.member)
+                    $0.add(3, alarm.kind)
+                }
+            ]
+        case .access(let access): return [access.message]
         case .authenticate(let user, let password):
             return [
                 ProtoWriter.message {
@@ -160,8 +177,21 @@ package enum RemoteCall: Equatable, Sendable {
     }
 }
 
+package struct RemoteAlarm: Equatable, Sendable {
+    package static let noSpace: UInt64 = 1
+    package static let corrupt: UInt64 = 2
+
+    package let member: UInt64
+    package let kind: UInt64
+
+    package init(member: UInt64, kind: UInt64) {
+        self.member = member
+        self.kind = kind
+    }
+}
+
 /// Builds a protobuf message. A number is left out when it is zero, and a content never.
-private struct ProtoWriter {
+struct ProtoWriter {
     private var bytes: [UInt8] = []
 
     static func message(_ fill: (inout ProtoWriter) -> Void) -> [UInt8] {

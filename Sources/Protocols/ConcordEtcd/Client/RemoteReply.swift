@@ -6,13 +6,21 @@ package import ConcordModel
 package struct RemoteReply: Equatable, Sendable {
     package var cluster: UInt64 = 0
     package var revision: UInt64 = 0
+    package var term: UInt64 = 0
     package var entries: [EtcdKeyValue] = []
     package var hasMore = false
     package var count: UInt64 = 0
+    /// Whether the comparisons held, or access control is on.
     package var succeeded = false
     /// Each has its granted TTL, which is 0 in a list, and for one that has ended.
     package var leases: [EtcdImport.Lease] = []
+    /// What is left of a described lease, rounded down.
+    package var secondsLeft: Int64 = 0
     package var leasedKeys: [[UInt8]] = []
+    package var alarms: [RemoteAlarm] = []
+    /// Users or roles.
+    package var names: [[UInt8]] = []
+    package var permissions: [RemotePermission] = []
     /// The token of a login, or why a watch was canceled.
     package var text = ""
     /// The previous versions have no values.
@@ -47,10 +55,22 @@ package struct RemoteReply: Equatable, Sendable {
                 let header = try ProtoFields(inner, as: .header)
                 cluster = UInt64(bitPattern: header.signed(1))
                 revision = try header.counter(3)
+                term = UInt64(bitPattern: header.signed(4))
             case (.range, 2), (.importRange, 2): entries.append(try EtcdKeyValue(inner, withValue: true))
             case (.range, 3), (.importRange, 3): hasMore = field.varint != 0
             case (.range, 4), (.importRange, 4): count = field.varint
-            case (.txn, 2): succeeded = field.varint != 0
+            case (.leaseTimeToLive, 3): secondsLeft = Int64(bitPattern: field.varint)
+            case (.alarm, 2):
+                let fields = try ProtoFields(inner, as: .alarm)
+                alarms.append(
+                    RemoteAlarm(
+                        member: UInt64(bitPattern: fields.signed(1)), kind: UInt64(bitPattern: fields.signed(2))))
+            case (.userList, 2), (.roleList, 2), (.userGet, 2):
+                names.append(Array(reader.bytes[field.content ?? 0..<0]))
+            case (.roleGet, 2):
+                let fields = try ProtoFields(inner, as: .permission)
+                permissions.append(RemotePermission(kind: fields.signed(1), key: fields.bytes(2), end: fields.bytes(3)))
+            case (.txn, 2), (.authStatus, 2): succeeded = field.varint != 0
             case (.leaseKeepAlive, 2), (.leaseTimeToLive, 2): lease.id = Int64(bitPattern: field.varint)
             case (.leaseKeepAlive, 3), (.leaseTimeToLive, 4):
                 lease.seconds = min(max(0, Int64(bitPattern: field.varint)), EtcdLimits.leaseSeconds.upperBound)

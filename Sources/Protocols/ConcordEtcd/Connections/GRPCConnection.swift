@@ -1,3 +1,4 @@
+internal import ConcordAPI
 internal import ConcordBytes
 internal import ConcordGateway
 internal import ConcordHTTP2
@@ -20,7 +21,9 @@ final class GRPCConnection: EtcdConnection {
     /// The streams that the current sweep has yet to look at.
     private var unswept: ArraySlice<GRPCStream> = []
 
-    private static let metadataNames: [StaticString] = ["token", "authorization", "hasleader", "grpc-timeout"]
+    private static let metadataNames: [StaticString] = [
+        "token", "authorization", "hasleader", "grpc-timeout", "concord-move",
+    ]
 
     init?(_ channel: Channel, _ frontEnd: EtcdFrontEnd) {
         // The stream beyond the limit gets etcd's error. Otherwise a client would wait for a free one in silence.
@@ -122,6 +125,7 @@ final class GRPCConnection: EtcdConnection {
         call.stream = stream
         stream.responder = call
         if let timeout = stream.metadata.first(where: { $0.name == 3 }) { call.setTimeout(timeout.value[...]) }
+        if let run = stream.metadata.first(where: { $0.name == 4 }) { call.moveRun = MoveDocument.run(run.value) }
         call.admit()
     }
 

@@ -1,3 +1,4 @@
+internal import ConcordAPI
 internal import ConcordBytes
 internal import ConcordGateway
 internal import ConcordHTTP
@@ -107,6 +108,7 @@ final class GatewayConnection: EtcdConnection {
             requiresLeader: request.headers.first("grpc-metadata-hasleader")?.equals("true") == true, on: self)
         self.call = call
         if let timeout = request.headers.first("grpc-timeout") { call.setTimeout(timeout) }
+        call.moveRun = request.headers.first("concord-move").flatMap { MoveDocument.run($0) }
         call.admit()
         if let reason = call.hold(requestBytes: request.body.count) { call.refuse(reason) }
         guard call.isOpen else { return }

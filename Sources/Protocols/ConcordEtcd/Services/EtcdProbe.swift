@@ -1,6 +1,7 @@
 internal import ConcordBytes
 internal import ConcordGateway
 internal import ConcordHTTP
+internal import ConcordModel
 internal import ConcordReplica
 internal import ConcordState
 
@@ -36,6 +37,12 @@ struct EtcdProbe {
         if member.isHealthy || request.values(of: "serializable").contains("true") { reason = "" }
         if !member.alarms(in: state).isEmpty, !request.values(of: "exclude").contains("NOSPACE") {
             reason = "ALARM NOSPACE"
+        }
+        if state.isImportingEtcd || state.moves.all.contains(where: { $0.holdsKeys && $0.scope == .etcd && $0.isWhole })
+        {
+            reason =
+                state.isImportingEtcd
+                ? "MOVE: 'concord import-etcd' has not finished" : "MOVE: the keys have moved to etcd"
         }
         status = reason.isEmpty ? 200 : 503
         text = #"{"health":"\#(reason.isEmpty)","reason":"\#(reason)"}"#

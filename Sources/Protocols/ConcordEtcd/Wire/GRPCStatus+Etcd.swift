@@ -121,6 +121,8 @@ extension GRPCStatus {
         case .forbidden: self = .permissionDenied
         case .noSpace, .limitExceeded: self = .noSpace
         case .overQuota: self.init(.resourceExhausted, "concord: " + refusal.quotaText)
+        case .moveRule:
+            self.init(.failedPrecondition, "concord: " + (MoveRule(rawValue: refusal.number ?? 0) ?? .takenOver).text)
         case .overloaded: self = .tooManyRequests
         case .tooLarge: self = .requestTooLarge
         case .featureLevelTooLow: self = .notCapable

@@ -35,6 +35,7 @@ package struct Diagnosis {
         checkAccess()
         checkTokenUsers()
         checkBackups()
+        checkMoves()
         if let gateway { checkSchedules(zones: gateway.environment.zones) }
     }
 

@@ -33,14 +33,16 @@ package struct KerberosNames: Sendable {
     /// Returns the id that `sasl` ACLs have for the client, as ZooKeeper forms it.
     ///
     /// A principal of another realm stays whole unless a rule maps it, or `admin@ELSEWHERE` would be this realm's `admin`.
-    package func identity(dropsHost: Bool, dropsRealm: Bool) -> [UInt8] {
+    package func identity(dropsHost: Bool, dropsRealm: Bool, usesLocalRules: Bool) -> [UInt8] {
         let (slash, at) = (UInt8(ascii: "/"), UInt8(ascii: "@"))
         let halves = client.split(separator: at, omittingEmptySubsequences: false)
         // A backslash hides a separator, and ZooKeeper knows no third component.
         guard halves.count == 2, !client.contains(UInt8(ascii: "\\")) else { return client }
         let components = halves[0].split(separator: slash, omittingEmptySubsequences: false)
         let isHome = halves[1] == service.split(separator: at).last
-        guard components.count <= 2, var identity = local ?? (isHome ? Array(components[0]) : nil) else {
+        guard components.count <= 2,
+            var identity = (usesLocalRules ? local : nil) ?? (isHome ? Array(components[0]) : nil)
+        else {
             return client
         }
         if !dropsHost, components.count == 2 { identity += [slash] + components[1] }

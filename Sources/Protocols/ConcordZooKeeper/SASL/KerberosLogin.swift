@@ -1,6 +1,8 @@
 package struct KerberosSettings: Sendable {
     package var dropsHost = false
     package var dropsRealm = false
+    /// Off by default, because the rules of `krb5.conf` are usually meant for the machine's logins.
+    package var usesLocalRules = false
     let makeContext: @Sendable () throws(KerberosFailure) -> any KerberosContext
 
     /// - Parameter makeContext: returns the server's end for one login. It may block.
@@ -52,7 +54,8 @@ enum KerberosLogin: Sendable {
             guard choice.count >= 4, choice[0] == 1 else { return .refused("it wants a security layer; use TLS") }
             let names = try context.names()
             guard !names.isAnonymous else { return .refused("its ticket is anonymous") }
-            let identity = names.identity(dropsHost: settings.dropsHost, dropsRealm: settings.dropsRealm)
+            let identity = names.identity(
+                dropsHost: settings.dropsHost, dropsRealm: settings.dropsRealm, usesLocalRules: settings.usesLocalRules)
             guard (1...ZooKeeperLimits.credentialsBytesMax).contains(identity.count) else {
                 return .refused("its principal is empty or too long")
             }

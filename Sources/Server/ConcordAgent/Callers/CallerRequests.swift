@@ -13,6 +13,7 @@ final class CallerRequests {
     let events: AgentEvents
     let link: ClusterLink
     let ports: CallerPorts
+    let passage: ConsulPassage
     var metrics = AgentMetrics()
     private let sharedWaits: SharedWaits
     private let waitsMax: Int
@@ -27,6 +28,7 @@ final class CallerRequests {
         lookups = Lookups(link, staleMilliseconds: agent.configuration.staleMilliseconds, events)
         sharedWaits = SharedWaits(events)
         uploads = Uploads(events)
+        passage = ConsulPassage(tls: agent.consulTLS, link, agent.loop, events)
         waitsMax = AgentLimits.waitsMax(among: ports.connectionsMax)
     }
 
@@ -59,8 +61,12 @@ final class CallerRequests {
             waitsCount += 1
             connection.onRequestEnd = { [self] in waitsCount -= 1 }
         }
-        let finish: MemberAnswer.Finish = { [self, isRead = onward.isRead] result in
+        let finish: MemberAnswer.Finish = { [self, onward, isRead = onward.isRead] result in
             switch result {
+            case .success(let answer) where isConsul && answer.status == Passage.status:
+                divert(
+                    answer, passed, onward, until: events.now + AgentLimits.passageMilliseconds, while: isWanted,
+                    then: respond)
             case .success(let answer): respond(answer)
             case .failure(let failure):
                 var problem = isRead ? Problem.noMember(failure) : .unknownOutcome(failure)
@@ -77,6 +83,32 @@ final class CallerRequests {
         sharedWaits.join(key, milliseconds: wait, while: isWanted, then: finish) {
             [self, onward] left, isWanted, finish in
             ask(passed, left == wait ? onward : onward.waiting(for: left), wait: left, while: isWanted, then: finish)
+        }
+    }
+
+    /// Follows a member's word that a move has the keys elsewhere, or is about to switch them.
+    private func divert(
+        _ answer: MemberAnswer, _ passed: PassedRequest, _ onward: MemberRequest, until deadline: UInt64,
+        while isWanted: @escaping () -> Bool, then respond: @escaping (MemberAnswer) -> Void
+    ) {
+        let fail = { (problem: Problem) in respond(.whole(passed.response(to: problem))) }
+        answer.readWhole { [self] result in
+            guard let order = (try? result.get()).flatMap(PassageOrder.init), events.now < deadline else {
+                return fail(.switching)
+            }
+            passage.follow(order, with: onward, while: isWanted) { [self] outcome in
+                if case .answered(let response) = outcome { return respond(.whole(response)) }
+                if case .failed(let problem) = outcome { return fail(problem) }
+                let next = order.passage == .pass ? events.now + AgentLimits.passageMilliseconds : deadline
+                ask(passed, onward, wait: passed.wait, while: isWanted) { [self] result in
+                    switch result {
+                    case .success(let answer) where answer.status == Passage.status:
+                        divert(answer, passed, onward, until: next, while: isWanted, then: respond)
+                    case .success(let answer): respond(answer)
+                    case .failure(let failure): fail(onward.isRead ? .noMember(failure) : .unknownOutcome(failure))
+                    }
+                }
+            }
         }
     }
 
@@ -145,6 +177,10 @@ final class CallerRequests {
 extension Problem {
     fileprivate static var tooManyWaits: Problem {
         Problem(.overloaded, "nothing happened: too many requests wait at this agent", retryAfterMilliseconds: 1000)
+    }
+
+    fileprivate static var switching: Problem {
+        Problem(.noLeader, "nothing happened: a move has closed the keys, and has not finished; see 'concord doctor'")
     }
 
     fileprivate static func detached(_ agent: Agent) -> Problem { Problem(.noLeader, agent.loop.standing.whyDetached) }

@@ -21,6 +21,20 @@ enum MemberAnswer {
     case whole(ServiceResponse)
     /// Its taker must at once read the body, or cancel the exchange.
     case begun(HTTPResponse, MemberExchange)
+
+    var status: Int {
+        switch self {
+        case .whole(let response): response.status
+        case .begun(let head, _): head.status
+        }
+    }
+
+    func readWhole(then finish: @escaping (AgentCall.Answer) -> Void) {
+        switch self {
+        case .whole(let response): finish(.success(response))
+        case .begun(let head, let exchange): exchange.readWhole(after: head, then: finish)
+        }
+    }
 }
 
 /// The agent's way to the members. It carries out the steps of each `MemberOffer`.
@@ -143,8 +157,7 @@ final class ClusterLink {
     ) {
         send(request, terms, use: use, while: isAwaited) { result in
             switch result {
-            case .success(.whole(let response)): finish(.success(response))
-            case .success(.begun(let head, let exchange)): exchange.readWhole(after: head, then: finish)
+            case .success(let answer): answer.readWhole(then: finish)
             case .failure(let failure): finish(.failure(failure))
             }
         }

@@ -1,3 +1,4 @@
+internal import ConcordAPI
 internal import ConcordBytes
 internal import ConcordModel
 
@@ -21,6 +22,13 @@ extension LogDump {
             writeText("failure", Array(failure.utf8), into: &writer)
             writeNumber("period_ms", period, into: &writer)
         }
+    }
+
+    static func write(_ operation: MoveOperation, into writer: inout ByteWriter) {
+        writer.writeRaw(",\"operation\":\"report_move\"")
+        writeText("id", Array(operation.move.name.utf8), into: &writer)
+        writeText("stage", Array("\(operation.move.stage)".utf8), into: &writer)
+        writeNumber("position", operation.move.position, into: &writer)
     }
 
     static func write(_ operation: AccessOperation, into writer: inout ByteWriter) {

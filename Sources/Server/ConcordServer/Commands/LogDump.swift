@@ -136,6 +136,7 @@ enum LogDump {
         case .memberInfo(let memberInfo): write(memberInfo, into: &writer)
         case .capacity(let operation): write(operation, into: &writer)
         case .undo(let undo): write(undo, into: &writer)
+        case .move(let move): write(move, into: &writer)
         case .sighting(let sighting): write(sighting, into: &writer)
         case .lease(let lease): write(lease, into: &writer)
         case .lock(let lock): write(lock, into: &writer)

@@ -59,6 +59,14 @@ extension ServerFlags {
         help: "a certificate that stands in for --token-file")
     private static let agentKey = OptionalFlag(
         "tls-key", environment: "CONCORD_AGENT_TLS_KEY", .path(), help: "the private key of --tls-cert")
+    private static let consulAuthorities = OptionalFlag(
+        "consul-ca", environment: "CONCORD_AGENT_CONSUL_CA", .path(),
+        help: "during a move, the authorities that verify Consul; by default those of the system")
+    private static let consulCertificate = OptionalFlag(
+        "consul-cert", environment: "CONCORD_AGENT_CONSUL_CERT", .path(),
+        help: "during a move, a client certificate for Consul")
+    private static let consulKey = OptionalFlag(
+        "consul-key", environment: "CONCORD_AGENT_CONSUL_KEY", .path(), help: "the private key of --consul-cert")
     private static let agentServices = OptionalFlag(
         "services", environment: "CONCORD_AGENT_SERVICES", .path("DIR"),
         help: "a folder of JSON or HCL files with this machine's services, in Concord's form or in Consul's")
@@ -107,7 +115,7 @@ extension ServerFlags {
         flags: [
             configurationFile, agentEnvironmentFile, agentCheckOnly,
             agentMembers, agentName, agentID, agentAddress, agentMetadata, agentToken, anonymousToken,
-            agentAuthorities, agentCertificate, agentKey,
+            agentAuthorities, agentCertificate, agentKey, consulAuthorities, consulCertificate, consulKey,
             agentServices, agentState, agentListen, agentConsulListen, agentDNSListen, agentDomain, allowRemote,
             agentTTL,
             agentStale,
@@ -150,12 +158,21 @@ extension ServerFlags {
         do throws(Problem) { _ = try AttachmentRequest(metadata: configuration.metadata).storedMetadata() } catch {
             throw refusal("--metadata: \(error.detail)")
         }
-        configuration.tls.authorities = arguments[agentAuthorities]
-        switch (arguments[agentCertificate], arguments[agentKey]) {
-        case (let certificate?, let key?): configuration.tls.identity = (certificate, key)
-        case (nil, nil): break
-        default: throw refusal("--tls-cert and --tls-key go together")
+        func files(
+            _ authorities: OptionalFlag<String>, _ certificate: OptionalFlag<String>, _ key: OptionalFlag<String>
+        )
+            throws(UsageError) -> TLSFiles
+        {
+            var files = TLSFiles(authorities: arguments[authorities])
+            switch (arguments[certificate], arguments[key]) {
+            case (let certificate?, let key?): files.identity = (certificate, key)
+            case (nil, nil): break
+            default: throw refusal("--\(certificate.declaration.name) and --\(key.declaration.name) go together")
+            }
+            return files
         }
+        configuration.tls = try files(agentAuthorities, agentCertificate, agentKey)
+        configuration.consulTLS = try files(consulAuthorities, consulCertificate, consulKey)
         configuration.tokenFile = arguments[agentToken]
         configuration.anonymousTokenFile = arguments[anonymousToken]
         configuration.servicesDirectory = arguments[agentServices]

@@ -22,6 +22,9 @@ extension ServerFlags {
     private static let removeHost = Switch(
         "zookeeper-remove-host-from-principal", environment: "CONCORD_ZOOKEEPER_REMOVE_HOST_FROM_PRINCIPAL",
         help: "ACLs name hbase/host@REALM as hbase@REALM")
+    private static let localRules = Switch(
+        "zookeeper-auth-to-local", environment: "CONCORD_ZOOKEEPER_AUTH_TO_LOCAL",
+        help: "map Kerberos principals by the rules auth_to_local of krb5.conf")
     private static let removeRealm = Switch(
         "zookeeper-remove-realm-from-principal", environment: "CONCORD_ZOOKEEPER_REMOVE_REALM_FROM_PRINCIPAL",
         help: "ACLs name hbase/host@REALM as hbase/host")
@@ -41,7 +44,7 @@ extension ServerFlags {
 
     static var zooKeeperFlags: [any FlagProtocol] {
         [
-            zooKeeperListen, plainListen, saslFile, keytab, removeHost, removeRealm, sessionMin, sessionMax,
+            zooKeeperListen, plainListen, saslFile, keytab, removeHost, removeRealm, localRules, sessionMin, sessionMax,
             containerDelay,
         ]
     }
@@ -49,11 +52,10 @@ extension ServerFlags {
     static func readZooKeeper(
         from arguments: ParsedArguments, into configuration: inout ServerConfiguration
     ) throws(UsageError) {
-        guard let listen = arguments[zooKeeperListen] else {
-            guard arguments[plainListen] == nil, arguments[saslFile] == nil else {
-                throw usageError("--zookeeper-plain-listen and --zookeeper-sasl-file need --zookeeper-listen")
+        guard arguments[zooKeeperListen] != nil || arguments[plainListen] != nil else {
+            for (name, path) in [("sasl-file", arguments[saslFile]), ("keytab", arguments[keytab])] where path != nil {
+                throw usageError("--zookeeper-\(name) needs --zookeeper-listen or --zookeeper-plain-listen")
             }
-            guard arguments[keytab] == nil else { throw usageError("--zookeeper-keytab needs --zookeeper-listen") }
             return
         }
         func address(_ listen: HostAndPort, of flag: String) throws(UsageError) -> HostAndPort {
@@ -71,7 +73,9 @@ extension ServerFlags {
         let plain = try arguments[plainListen].map { listen throws(UsageError) in
             try address(listen, of: "--zookeeper-plain-listen")
         }
-        let main = try address(listen, of: "--zookeeper-listen")
+        let main = try arguments[zooKeeperListen].map { listen throws(UsageError) in
+            try address(listen, of: "--zookeeper-listen")
+        }
         configuration.zooKeeper = (main, settings, plain)
         configuration.loginFiles = [arguments[saslFile], arguments[keytab]].compactMap { $0 }
     }
@@ -91,6 +95,7 @@ extension ServerFlags {
         var settings = KerberosSettings { () throws(KerberosFailure) in try GSSContext(keytab: path) }
         settings.dropsHost = arguments[removeHost]
         settings.dropsRealm = arguments[removeRealm]
+        settings.usesLocalRules = arguments[localRules]
         return settings
     }
 

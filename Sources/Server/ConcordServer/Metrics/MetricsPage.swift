@@ -116,6 +116,7 @@ struct MetricsPage {
         metrics.oldestLocks.write(state, wallMilliseconds: SystemClock.wallMilliseconds(), to: &page)
         page.addMachines(state)
         page.addBackups(state.sightings.backups)
+        page.addMoves(state.moves)
         page.addSchedules(state, wallMilliseconds: SystemClock.wallMilliseconds(), zones: zones)
         flag(
             "concord_state_diverged", status.agreement == .diverged || status.agreement == .divided,

@@ -59,7 +59,7 @@ extension EtcdScenario {
         try call(.maintenance("Status")) { _ in
             try users.require(caller)
             let status = cluster.status
-            return header().with(2, "version", text: "3.5.99").with(3, "dbSize", unsigned: max(status.stateBytes, 1))
+            return header().with(2, "version", text: "3.6.99").with(3, "dbSize", unsigned: max(status.stateBytes, 1))
                 .with(4, "leader", unsigned: leaderID).with(5, "raftIndex", unsigned: status.commitIndex.rawValue)
                 .with(6, "raftTerm", unsigned: status.raftStatus.term.rawValue)
                 .with(7, "raftAppliedIndex", unsigned: status.appliedIndex.rawValue)
@@ -109,7 +109,7 @@ extension EtcdScenario {
         let (healthy, ill) = (#"{"health":"true","reason":""}"#, #"{"health":"false","reason":"RAFT NO LEADER"}"#)
         let full = facts.alarms.isEmpty ? nil : #"{"health":"false","reason":"ALARM NOSPACE"}"#
         let (target, status, body) = random.draw(from: [
-            ("/version", 200, #"{"etcdserver":"3.5.99","etcdcluster":"3.5.0"}"#),
+            ("/version", 200, #"{"etcdserver":"3.6.99","etcdcluster":"3.6.0"}"#),
             ("/health?exclude=NOSPACE&serializable=true", 200, healthy),
             ("/livez?verbose", 200, "[+]serializable_read ok\nok\n"), ("/livez/linearizable_read", 404, "404 page"),
             ("/readyz?exclude=data_corruption&exclude=linearizable_read", 200, "ok\n"),

@@ -27,7 +27,7 @@ struct RetryTrialTree: Equatable {
         case .changeSettings: return .applied(.settingsChanged, number: nil)
         case .createSequential, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access,
             .transaction, .topic, .lease, .lock, .pathGuard, .service, .expireNodes, .zooKeeper, .etcd, .consul,
-            .capacity, .undo, .sighting:
+            .capacity, .undo, .sighting, .move:
             preconditionFailure("the retry trial never generates this operation")
         }
     }

@@ -7,12 +7,14 @@ package import ConcordModel
 /// and its leases neither expire nor can be revoked.
 package final class EtcdImportTarget: CopyTarget {
     private let source: EtcdSource
+    private let claim: MoveClaim
     private var reader: ScopeReader
     private var list = LeaseList()
     private var granted: Set<Int64> = []
-    private var mayHaveFinished = false
+    private var finalRun: UInt64?
 
-    package init(_ remote: any RemoteEtcd, from source: EtcdSource) {
+    package init(_ remote: any RemoteEtcd, from source: EtcdSource, _ claim: MoveClaim) {
+        self.claim = claim
         self.source = source
         reader = ScopeReader(remote, source.scope, isOfImport: true)
     }
@@ -21,27 +23,30 @@ package final class EtcdImportTarget: CopyTarget {
     private var remote: any RemoteEtcd { reader.remote }
 
     package func begin(at position: UInt64) throws(CopyFailure) {
-        // The import would shut out the reads of its own source.
-        let first = try reader.replies(for: [EtcdRange([0])], limit: 0, at: 0)?.first
-        guard first?.cluster != source.cluster else { throw .refused("the source is the cluster itself") }
+        try claim.begin(from: source, at: position, raisesRevision: false, into: reader) { () throws(CopyFailure) in
+            // A run that has stopped before its first key may have left leases.
+            guard try reader.currentCount() > 0 else { return }
+            throw .refused("\(remote.name) already has etcd keys or leases; \(Self.advice)")
+        }
         var step = EtcdImport()
         step.begins = true
-        if case .failure(let status) = try remote.result(of: .importStep(step)) {
-            guard status.message.hasSuffix("already has etcd keys or leases") else { throw remote.refusal(status) }
-            // The only key may be a marker, which a listing by prefix does not show.
-            try EtcdWriteTarget.refuseOtherCopies(at: remote, overlapping: source.scope)
-            throw remote.refusal(status, advice: "to move in beside them, name the new keys with --prefix")
+        if let status = try send(step) {
+            try claim.report(.ended)
+            throw remote.refusal(status, advice: Self.advice)
         }
-        try checkOrigin()
         granted = try remote.leaseIDs()
     }
 
-    package func tend(now: UInt64, isLast: Bool) throws(CopyFailure) {
+    private static let advice =
+        "to move in beside them, name the new keys with --prefix, and to delete an unfinished import, use --abandon"
+
+    package func tend(now: UInt64, position: UInt64, isLast: Bool) throws(CopyFailure) {
+        claim.move.position = position
+        try claim.tend(now: now)
         try list.update(from: source, now: now, isLast: isLast, isMissing: { !granted.contains($0) }, grant: grant)
     }
 
     package func takeLostNames() -> [Key] { [] }
-    package func findStrayWrites() -> Bool { true }
 
     package func page(from name: Key, before end: Key?) throws(CopyFailure) -> CopiedPage<EtcdKeyValue> {
         try reader.currentPage(from: name, before: end)
@@ -65,7 +70,8 @@ package final class EtcdImportTarget: CopyTarget {
             $0.count <= EtcdLimits.keyBytesMax
         }
         try grant(Set(step.keys.map(\.lease)).sorted())
-        guard case .failure(let status) = try remote.result(of: .importStep(step)) else { return }
+        claim.note.landmarks = source.landmarks
+        guard let status = try send(step) else { return }
         guard status.isAboutSize, let first = changes.first else { throw remote.refusal(status) }
         guard changes.count > 1 else { throw remote.refusal(status, ofKey: first.name) }
         for half in changes.parts(of: (changes.count + 1) / 2) { try write(half) }
@@ -77,15 +83,39 @@ package final class EtcdImportTarget: CopyTarget {
     package func finish(at position: UInt64) throws(CopyFailure) {
         var step = EtcdImport()
         step.finalRevision = position
-        let isRepeated = exchange(&mayHaveFinished, with: true)
-        guard case .failure(let status) = try remote.result(of: .importStep(step)) else { return }
-        guard isRepeated, status.message.hasSuffix("no import is under way") else { throw remote.refusal(status) }
+        // A report would take back the end of the move, which this step brings, so a repetition makes none.
+        let run = if let finalRun { finalRun } else { try claim.write { $0 } }
+        let isRepeated = exchange(&finalRun, with: run) != nil
+        if case .failure(let status) = try remote.send([.importStep(step)], showing: run)[0] {
+            guard isRepeated, try claim.findEarlier().map({ $0.run == run && !$0.holdsKeys }) == true else {
+                throw remote.refusal(status)
+            }
+        }
+        claim.move.stage = .finished
+        claim.move.position = position
     }
 
-    package func tidy() throws(CopyFailure) { try remote.revoke(granted.subtracting(list.live)) }
+    package func tidy(at position: UInt64) throws(CopyFailure) { try remote.revoke(granted.subtracting(list.live)) }
+
+    private func send(_ step: EtcdImport) throws(CopyFailure) -> GRPCStatus? {
+        try claim.write { run throws(CopyFailure) in
+            if case .failure(let status) = try remote.send([.importStep(step)], showing: run)[0] { status } else { nil }
+        }
+    }
 
     /// Deletes the keys and leases of an unfinished import, and opens the cluster. Outside an import, each step is refused.
-    package static func abandon(at remote: any RemoteEtcd) throws(CopyFailure) {
+    package static func abandon(at remote: any RemoteEtcd, _ claim: MoveClaim) throws(CopyFailure) {
+        func send(_ step: EtcdImport) throws(CopyFailure) {
+            _ = try remote.reply(in: remote.send([.importStep(step)], showing: claim.move.run)[0])
+        }
+        if let earlier = try claim.findEarlier(), earlier.holdsKeys {
+            claim.note = MoveNote(of: earlier)
+            try claim.begin(after: earlier)
+            // Its run may have stopped before the first step.
+            var step = EtcdImport()
+            step.begins = true
+            _ = try remote.send([.importStep(step)], showing: claim.move.run)
+        }
         var reader = ScopeReader(remote, KeyScope(prefixes: []), isOfImport: true)
         var cursor: Key? = Key.root
         while let name = cursor {
@@ -93,7 +123,7 @@ package final class EtcdImportTarget: CopyTarget {
             for part in page.entries.parts(of: CopyLimits.changesPerTransaction) {
                 var step = EtcdImport()
                 step.deletedKeys = part.map(\.name.etcdKey)
-                try remote.reply(to: .importStep(step))
+                try send(step)
             }
             cursor = page.next
         }
@@ -101,32 +131,16 @@ package final class EtcdImportTarget: CopyTarget {
         let current = try remote.reply(to: .read(RemoteCall.Read(EtcdRange([0]), limit: 0, isOfImport: true)))
         var step = EtcdImport()
         step.finalRevision = max(1, current.revision)
-        try remote.reply(to: .importStep(step))
+        try send(step)
+        if claim.hasBegun { try claim.report(.ended) }
         try remote.revoke(leases)
-    }
-
-    /// An import has no marker, but its keys have their source's revisions.
-    private func checkOrigin() throws(CopyFailure) {
-        var cursor: Key? = Key.root
-        var example: Key?
-        while let name = cursor {
-            let page = try reader.currentPage(from: name, before: nil)
-            example = example ?? page.entries.first?.name
-            let verdict = try source.hasWritten(page.entries, head: source.head())
-            if verdict == true { return }
-            cursor = verdict == nil ? page.next : nil
-        }
-        guard let example else { return }
-        throw .refused(
-            "\(remote.name) holds an unfinished import whose keys, such as \(example.quotedEtcdKey), cannot be traced "
-                + "to this etcd; finish it from its own source, or delete it with --abandon")
     }
 
     private func grant(_ ids: [Int64]) throws(CopyFailure) {
         for part in ids.filter({ $0 != 0 && !granted.contains($0) }).parts(of: CopyLimits.leasesPerStepMax) {
             var step = EtcdImport()
             step.leases = try source.leases(part)
-            try remote.reply(to: .importStep(step))
+            if let status = try send(step) { throw remote.refusal(status) }
             granted.formUnion(part)
         }
     }

@@ -1,3 +1,4 @@
+internal import ConcordBytes
 internal import ConcordEtcd
 internal import ConcordHTTP2
 package import ConcordModel
@@ -17,17 +18,16 @@ package final class EtcdSource: CopySource {
     private var isConcord: Bool?
     /// The position up to which the open watch has been read.
     private var watched: UInt64?
-    /// The newest version of a key that has been read, by which the source is recognized.
-    private var witness: EtcdKeyValue?
-    /// Whether the way to the cluster has carried the last watch.
-    private(set) var canWatch = true
+    /// The newest version of a key that has been read, and then those of the keys that were created first.
+    private(set) var landmarks: [Landmark] = []
 
     package init(_ remote: any RemoteEtcd, scope: KeyScope) {
         reader = ScopeReader(remote, scope)
     }
 
-    private var remote: any RemoteEtcd { reader.remote }
+    var remote: any RemoteEtcd { reader.remote }
     var scope: KeyScope { reader.scope }
+    var identity: String { String(cluster ?? 0, radix: 16) }
 
     package func head() throws(CopyFailure) -> UInt64 {
         let result = try remote.result(of: .read(RemoteCall.Read(EtcdRange([0]), limit: 0)))
@@ -43,6 +43,13 @@ package final class EtcdSource: CopySource {
     }
 
     package func changes(after position: UInt64) throws(CopyFailure) -> SourceChanges<EtcdKeyValue> {
+        try changes(after: position) { _ in }
+    }
+
+    /// - Parameter observe: gets every event, also those outside the scope.
+    func changes(after position: UInt64, observe: (EtcdEvent) -> Void) throws(CopyFailure) -> SourceChanges<
+        EtcdKeyValue
+    > {
         let head = try head()
         if head == position { return SourceChanges(changes: [], position: head, head: head, hasWriter: false) }
         let gap = SourceChanges<EtcdKeyValue>(changes: nil, position: head, head: head, hasWriter: true)
@@ -50,29 +57,27 @@ package final class EtcdSource: CopySource {
         guard head > position else {
             throw .refused(
                 "the revision of \(remote.name) has fallen from \(position) to \(head), so it has lost data or was "
-                    + "restored; the copy is left as it is, and another run may delete what \(remote.name) now lacks")
+                    + "restored; the copy is left as it is")
         }
-        if isConcord == nil { isConcord = try answersImportReads() }
-        let isOpen = watched == position && isConcord == false
+        let isOpen = try !isOfConcord() && watched == position
         watched = nil
         if !isOpen {
-            if let witness, try hasWritten([witness], head: head) == false {
+            if let witness = landmarks.first, try hasWritten([witness], head: head) == false {
                 throw .refused(
                     "the history of \(remote.name) no longer has \(witness.name.quotedEtcdKey) as it was read, so it "
                         + "has lost data or is another cluster; the copy is left as it is")
             }
             // Before 3.5.16, a watch that starts at the revision of a compaction misses its deletions, so start before it.
-            canWatch = try remote.startWatch(.watch(from: position, asksForProgress: isConcord == true))
-            guard canWatch else { return gap }
+            guard try remote.startWatch(.watch(from: position, asksForProgress: isConcord == true)) else { return gap }
         }
-        switch try readWatch(after: position, through: head) {
+        switch try readWatch(after: position, through: head, observe: observe) {
         case .found(let found):
             watched = found.position
             remember((found.changes ?? []).compactMap(\.entry))
             return found
         case .gap: return gap
         // An older watch may have gone with its connection.
-        case .ended where isOpen: return try changes(after: position)
+        case .ended where isOpen: return try changes(after: position, observe: observe)
         case .ended: throw .unavailable("the watch of \(remote.name) has ended")
         }
     }
@@ -98,34 +103,77 @@ package final class EtcdSource: CopySource {
         return all - min(all, try count(at: head) ?? all)
     }
 
+    package func hasKeys() throws(CopyFailure) -> Bool { try reader.currentCount() > 0 }
+
     package func hasKeys(withPrefix prefix: [UInt8]) throws(CopyFailure) -> Bool {
         try ScopeReader(remote, KeyScope(prefixes: [prefix])).currentCount() > 0
     }
 
     // MARK: Identity
 
+    /// Whether this source has all that a move has taken from its own. If so, it goes on from that move's landmarks.
+    package func isOrigin(of move: Move) throws(CopyFailure) -> Bool {
+        let (note, head) = (MoveNote(of: move), try head())
+        guard note.source == identity, head >= move.position else { return false }
+        guard let known = note.landmarks, !known.isEmpty else { return true }
+        guard try hasWritten(known, head: head) == true else { return false }
+        landmarks = known
+        return true
+    }
+
+    /// Returns the keys that programs have written after a finished move, or `nil` if none has.
+    package func lateWrites(after position: UInt64) throws(CopyFailure) -> [Key]? {
+        var (names, next) = (Set<Key>(), position)
+        let end = try head()
+        while next < end {
+            let found = try changes(after: next) { event in
+                guard scope.contains(event.current.name), !event.isDeletion || event.previous?.lease ?? 0 == 0 else {
+                    return
+                }
+                names.insert(event.current.name)
+            }
+            guard found.changes != nil else { return try keys(modifiedAfter: position) }
+            next = found.position
+        }
+        return names.isEmpty ? nil : names.sorted()
+    }
+
+    /// Without the history, deletions cannot be told from the ends of leases.
+    private func keys(modifiedAfter position: UInt64) throws(CopyFailure) -> [Key]? {
+        var (names, cursor) = ([Key](), Key?.some(.root))
+        while let name = cursor {
+            let page = try reader.currentPage(from: name, before: nil)
+            names += page.entries.filter { $0.modified > position }.map(\.name)
+            cursor = page.next
+        }
+        return names.isEmpty ? nil : names
+    }
+
     /// Returns whether these versions of keys come from this source, or `nil` if all have been deleted and compacted.
     /// A cluster's id cannot tell, since it follows from the configuration alone.
-    func hasWritten(_ entries: [EtcdKeyValue], head: UInt64) throws(CopyFailure) -> Bool? {
-        guard let newest = entries.max(by: { $0.modified < $1.modified }) else { return nil }
+    private func hasWritten(_ marks: [Landmark], head: UInt64) throws(CopyFailure) -> Bool? {
+        guard let newest = marks.first else { return nil }
         guard newest.modified <= head else { return false }
-        if let past = try states(of: [newest.name], at: newest.modified) {
-            guard let found = past[0].entry else { return false }
-            return found.modified == newest.modified && found.content == newest.content
-        }
-        let current = try states(of: entries.map(\.name), at: 0) ?? []
+        if let past = try states(of: [newest.name], at: newest.modified) { return past[0].entry?.landmark == newest }
         var verdict: Bool?
-        for (old, state) in zip(entries, current) {
+        for (old, state) in zip(marks, try states(of: marks.map(\.name), at: 0) ?? []) {
             guard let new = state.entry, new.created <= old.modified else { continue }
-            guard new.created == old.created, new.modified >= old.modified else { return false }
-            guard new.modified > old.modified || new.content == old.content else { return false }
+            guard new.created == old.created, new.modified > old.modified || new.landmark == old else { return false }
             verdict = true
         }
         return verdict
     }
 
     private func remember(_ entries: [EtcdKeyValue]) {
-        for entry in entries where entry.modified > (witness?.modified ?? 0) { witness = entry }
+        let usable = entries.filter { $0.name.count <= CopyLimits.landmarkBytesMax }
+        guard let newest = usable.max(by: { $0.modified < $1.modified }) else { return }
+        let first = newest.modified > landmarks.first?.modified ?? 0 ? newest.landmark : landmarks[0]
+        let fresh = usable.filter { $0.lease == 0 }.sorted { $0.created < $1.created }.prefix(CopyLimits.landmarksMax)
+        let others =
+            landmarks.dropFirst().filter { old in !fresh.contains { $0.name == old.name } } + fresh.map(\.landmark)
+        landmarks =
+            [first]
+            + others.sorted { ($0.created, $0.name) < ($1.created, $1.name) }.prefix(CopyLimits.landmarksMax - 1)
     }
 
     // MARK: Leases
@@ -148,13 +196,17 @@ package final class EtcdSource: CopySource {
 
     // MARK: The watch
 
-    private func answersImportReads() throws(CopyFailure) -> Bool {
+    func isOfConcord() throws(CopyFailure) -> Bool {
+        if let isConcord { return isConcord }
         let result = try remote.result(of: .read(RemoteCall.Read(EtcdRange([0]), limit: 0, isOfImport: true)))
-        return (try? result.get()) != nil
+        isConcord = (try? result.get()) != nil
+        return isConcord == true
     }
 
     /// Reads whole responses until the head, or until they fill a batch.
-    private func readWatch(after start: UInt64, through head: UInt64) throws(CopyFailure) -> WatchResult {
+    private func readWatch(after start: UInt64, through head: UInt64, observe: (EtcdEvent) -> Void) throws(CopyFailure)
+        -> WatchResult
+    {
         var found = SourceChanges<EtcdKeyValue>(position: start, head: head, hasWriter: false)
         var latest: [Key: EtcdEvent] = [:]
         var bytes = 0
@@ -170,13 +222,11 @@ package final class EtcdSource: CopySource {
             }
             for event in reply.events where event.current.modified > start {
                 found.position = max(found.position, event.current.modified)
+                observe(event)
                 guard scope.contains(event.current.name) else { continue }
                 latest[event.current.name] = event
                 bytes += event.current.size
-                if !event.isDeletion || event.previous?.lease ?? 0 == 0 {
-                    found.hasWriter = true
-                    found.lastWritten = event.current.name
-                }
+                if !event.isDeletion || event.previous?.lease ?? 0 == 0 { found.noteWriter(of: event.current.name) }
             }
             guard reply.watch == .running else { continue }
             let isProgress = reply.events.isEmpty && isConcord == true
@@ -188,5 +238,13 @@ package final class EtcdSource: CopySource {
             return .found(found)
         }
         return .gap
+    }
+}
+
+extension EtcdKeyValue {
+    fileprivate var landmark: Landmark {
+        Landmark(
+            name, created: created, modified: modified,
+            digest: UInt64(truncatingIfNeeded: SipHash128.hash(Array(value))))
     }
 }

@@ -19,6 +19,8 @@ final class KeptLeases {
     private var foreign: Set<Int64> = []
     private var list = LeaseList()
     private var lostNames: [Key] = []
+    /// Those that have expired in the target.
+    private(set) var expired: Set<Int64> = []
 
     init(at remote: any RemoteEtcd, from source: EtcdSource) {
         self.remote = remote
@@ -74,6 +76,7 @@ final class KeptLeases {
             guard lease.seconds == 0, let names = leases.removeValue(forKey: lease.id)?.names else { continue }
             for name in names { owners[name] = nil }
             lostNames += names
+            expired.insert(lease.id)
         }
     }
 

@@ -1,6 +1,6 @@
 internal import ConcordEtcd
 internal import ConcordHTTP2
-internal import ConcordModel
+package import ConcordModel
 
 /// The etcd keys that a copy is about. The markers of unfinished copies are never among them.
 package struct KeyScope: Sendable {
@@ -24,11 +24,16 @@ package struct KeyScope: Sendable {
 
     static let markerPrefix = [UInt8]("\0concord-copy/".utf8)
 
-    let isWhole: Bool
+    package let isWhole: Bool
     /// In order, and disjoint.
     let spans: [Span]
     /// The key that an ordinary target holds until the copy has finished.
     let marker: [UInt8]
+    /// The keys as a move names them.
+    package let prefixes: [KeyPrefix]
+
+    /// The key that every write of an export puts. No prefix on a command line ends in this byte.
+    var tally: [UInt8] { marker + [0xFF] }
 
     /// - Parameter prefixes: none for all keys.
     package init(prefixes: [[UInt8]]) {
@@ -39,6 +44,7 @@ package struct KeyScope: Sendable {
         }
         isWhole = outermost == [[]]
         marker = KeyScope.markerPrefix + outermost.joined(separator: [0])
+        self.prefixes = outermost.compactMap { KeyPrefix(.etcd, $0) }
         let markers = Span(prefix: KeyScope.markerPrefix)
         spans = outermost.map(Span.init(prefix:)).flatMap { span in
             [
@@ -48,9 +54,10 @@ package struct KeyScope: Sendable {
         }
     }
 
-    /// Returns the prefixes of the copy that has this marker.
-    static func prefixes(ofMarker marker: [UInt8]) -> [[UInt8]] {
-        Array(marker.dropFirst(markerPrefix.count)).split(whereSeparator: { $0 == 0 }).map { [UInt8]($0) }
+    /// Returns the prefixes of the copy that has this marker, or `nil` for a tally.
+    static func prefixes(ofMarker marker: [UInt8]) -> [[UInt8]]? {
+        marker.last == 0xFF
+            ? nil : Array(marker.dropFirst(markerPrefix.count)).split(whereSeparator: { $0 == 0 }).map { [UInt8]($0) }
     }
 
     func overlaps(_ other: KeyScope) -> Bool {
@@ -104,6 +111,21 @@ struct ScopeReader {
     mutating func currentPage(from name: Key, before end: Key?) throws(CopyFailure) -> CopiedPage<EtcdKeyValue> {
         guard let page = try page(from: name, before: end, at: 0) else { throw noCurrentRevision }
         return page
+    }
+
+    /// Returns a reply that has the cluster's id and revision.
+    func currentHeader() throws(CopyFailure) -> RemoteReply {
+        guard let reply = try replies(for: [EtcdRange(scope.spans.first?.lower.etcdKey ?? [0])], limit: 0, at: 0)?.first
+        else { throw noCurrentRevision }
+        return reply
+    }
+
+    func refuseKeys() throws(CopyFailure) {
+        guard let key = try replies(for: scope.spans.map(\.range), limit: 1, at: 0)?.flatMap(\.entries).first else {
+            return
+        }
+        let place = scope.isWhole ? "" : " with these prefixes"
+        throw .refused("\(remote.name) already has keys\(place), such as \(key.name.quotedEtcdKey)")
     }
 
     func currentCount() throws(CopyFailure) -> UInt64 {

@@ -6,13 +6,17 @@ struct LeaseList {
     private var unchecked: [Int64] = []
     private var listedAt: UInt64?
 
+    func isDue(now: UInt64) -> Bool {
+        unchecked.isEmpty && listedAt.map { now >= $0 + CopyLimits.leaseListMilliseconds } ?? true
+    }
+
     /// Lists the leases if that is due, and passes those that are missing to `grant`.
     /// - Parameter isLast: whether to list now and to pass all, instead of a step's share.
     mutating func update(
         from source: EtcdSource, now: UInt64, isLast: Bool, isMissing: (Int64) -> Bool,
         grant: ([Int64]) throws(CopyFailure) -> Void
     ) throws(CopyFailure) {
-        if isLast || unchecked.isEmpty && listedAt.map({ now >= $0 + CopyLimits.leaseListMilliseconds }) ?? true {
+        if isLast || isDue(now: now) {
             live = try source.leaseIDs()
             unchecked = live.filter(isMissing).sorted()
             listedAt = now

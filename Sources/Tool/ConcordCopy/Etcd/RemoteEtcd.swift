@@ -8,7 +8,8 @@ package protocol RemoteEtcd: AnyObject {
     var name: String { get }
 
     /// Makes the calls in any order, and returns a result for each. A status that is worth a retry is thrown.
-    func send(_ calls: [RemoteCall]) throws(CopyFailure) -> [Result<RemoteReply, GRPCStatus>]
+    /// - Parameter run: that of the move whose writes these are, or 0.
+    func send(_ calls: [RemoteCall], showing run: UInt64) throws(CopyFailure) -> [Result<RemoteReply, GRPCStatus>]
     /// Starts a watch in place of the last one.
     /// - Returns: false if the way to the cluster carries no streams.
     func startWatch(_ call: RemoteCall) throws(CopyFailure) -> Bool
@@ -17,6 +18,10 @@ package protocol RemoteEtcd: AnyObject {
 }
 
 extension RemoteEtcd {
+    package func send(_ calls: [RemoteCall]) throws(CopyFailure) -> [Result<RemoteReply, GRPCStatus>] {
+        try send(calls, showing: 0)
+    }
+
     func result(of call: RemoteCall) throws(CopyFailure) -> Result<RemoteReply, GRPCStatus> { try send([call])[0] }
 
     @discardableResult func reply(to call: RemoteCall) throws(CopyFailure) -> RemoteReply {

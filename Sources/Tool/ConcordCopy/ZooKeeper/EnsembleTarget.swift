@@ -1,14 +1,22 @@
+internal import ConcordAPI
+internal import ConcordBytes
 package import ConcordModel
 internal import ConcordZooKeeper
 
 /// An empty subtree of ZooKeeper, which takes nodes as ordinary writes.
 ///
-/// A marker node shows a later run that the subtree is the copy's. Every multi depends on the marker's version, which
-/// each run renews, so that an earlier run can write no more.
+/// A marker node shows a later run that the subtree is the copy's. Every multi writes it, on the condition that nobody else
+/// has, so an earlier run can write no more. It also records the zxids that were not the copy's.
 package final class EnsembleTarget: TreeTarget {
     private struct Step {
         let key: Key
         let request: EnsembleRequest
+    }
+
+    private struct Marker: Codable {
+        let task: String
+        let run: UInt64
+        var own: OwnWrites
     }
 
     private static let marker = Key(text: "/zookeeper/concord-copy")
@@ -18,20 +26,29 @@ package final class EnsembleTarget: TreeTarget {
     package let sequenceStepMax = CopyLimits.sequenceStepMax
     package let hasAdoptedNodes = false
     private let tree: EnsembleTree
-    private let markerValue: [UInt8]
     private let needsRisingZxids: Bool
+    private let overwrites: Bool
     private let packetBytesMax: Int
-    private var markerVersion: Int32 = 0
+    private var state: Marker
+    /// `nil` after a failure.
+    private var markerVersion: Int32?
     /// The zxid at which the first run began. Every copied node has a higher one.
     private var firstZxid: UInt64 = 0
+    /// A change of an ACL has no zxid. These are the versions that the copy has left, where they are not 0.
+    private var aclVersions: [Key: ClosedRange<Int32>] = [:]
+    private var isResumed = false
     private var mayHaveFinished = false
 
     /// - Parameter origin: the path of the source's top.
+    /// - Parameter overwrites: whether to undo what others have written before this run.
     /// - Parameter packetBytesMax: the servers' `jute.maxbuffer`.
-    package init(_ tree: EnsembleTree, origin: Key, needsRisingZxids: Bool, packetBytesMax: Int) {
+    package init(
+        _ tree: EnsembleTree, origin: Key, needsRisingZxids: Bool, overwrites: Bool, packetBytesMax: Int, random: UInt64
+    ) {
         self.tree = tree
-        markerValue = Array("\(origin.text) to \(tree.top.text)".utf8)
+        state = Marker(task: "\(origin.text) to \(tree.top.text)", run: random, own: OwnWrites(through: 0))
         self.needsRisingZxids = needsRisingZxids
+        self.overwrites = overwrites
         self.packetBytesMax = packetBytesMax
     }
 
@@ -39,13 +56,13 @@ package final class EnsembleTarget: TreeTarget {
 
     package func begin(at position: UInt64, children: [Key]) throws(CopyFailure) {
         firstZxid = try tree.head()
-        var found = try remote.exchange([EnsembleRequest(.getData, Self.marker)])[0]
-        let isResumed = found.error == 0
-        if isResumed {
-            guard (try? found.body.readBytes()) == markerValue else {
+        let found = try readMarker()
+        isResumed = found != nil
+        if let found {
+            guard found.marker?.task == state.task else {
                 throw .refused("\(remote.name) holds an unfinished copy of another path; see \(Self.marker.text)")
             }
-            firstZxid = UInt64(clamping: tree.stat(in: found)?.stamp.created ?? 0)
+            firstZxid = UInt64(clamping: found.stat.stamp.created)
         } else if case .node(let top) = try tree.read([NodeVisit(.root, listsChildren: true)])[0],
             let key = top.children?.min() ?? (top.contents.value?.isEmpty == false ? .root : nil)
         {
@@ -54,14 +71,24 @@ package final class EnsembleTarget: TreeTarget {
         try outrun(position)
         let ancestors = sequence(first: tree.top, next: \.parent).dropFirst().filter { !$0.isRoot }
         if !ancestors.isEmpty { _ = try remote.exchange(ancestors.reversed().map { .create($0) }) }
-        let claim: EnsembleRequest = isResumed ? .setValue(Self.marker, markerValue) : .create(Self.marker, markerValue)
-        let reply = try remote.exchange([claim])[0]
-        guard reply.error == 0 else { throw failure(reply.error, at: Self.marker) }
-        markerVersion = isResumed ? tree.stat(in: reply)?.version ?? 0 : 0
+        if let found, let own = found.marker?.own, !overwrites {
+            state.own = own
+            state.own.add(UInt64(clamping: found.stat.stamp.modified))
+        } else {
+            state.own = OwnWrites(through: try tree.head())
+        }
+        if found == nil {
+            let error = try remote.exchange([.create(Self.marker, JSONDocument.encode(state))])[0].error
+            guard error == 0 else { throw failure(error, at: Self.marker) }
+        }
+        markerVersion = found?.stat.version ?? 0
+        try run([])
     }
 
+    package func tend(now: UInt64, position: UInt64) throws(CopyFailure) { try outrun(position) }
+
     /// No client can raise ZooKeeper's zxid, but a server takes it from the name of its snapshot.
-    package func outrun(_ position: UInt64) throws(CopyFailure) {
+    private func outrun(_ position: UInt64) throws(CopyFailure) {
         guard needsRisingZxids, firstZxid <= position else { return }
         let name = "snapshot." + String((position + CopyLimits.revisionMargin) >> 32 + 1, radix: 16) + "00000000"
         throw .refused(
@@ -69,7 +96,23 @@ package final class EnsembleTarget: TreeTarget {
                 + "snapshot named \(name), or use --allow-lower-revisions")
     }
 
-    package func read(_ visits: [NodeVisit]) throws(CopyFailure) -> [NodeReading] { try tree.read(visits) }
+    package func read(_ visits: [NodeVisit]) throws(CopyFailure) -> [NodeReading] {
+        if markerVersion == nil { try run([]) }
+        let readings = try tree.read(visits)
+        let strays = zip(visits.map(\.key), readings).filter { key, reading in
+            guard case .node(let node) = reading, let expected = aclVersions[key] ?? (isResumed ? nil : 0...0),
+                !expected.contains(node.stamp.aclVersion), !key.isRoot || aclVersions[key] != nil
+            else { return reading.isWritten(at: state.own.isForeign) }
+            return true
+        }
+        guard !strays.isEmpty else { return readings }
+        let all = Set(strays.map(\.0) + (try tree.nodes(writtenAt: state.own.isForeign))).sorted()
+        let names = all.map { key in
+            key.placed(at: tree.top).text + (all.contains { $0.parent == key } ? "" : " or a child of it")
+        }
+        throw .strayWrites(to: remote.name, names)
+    }
+
     package func news() throws(CopyFailure) -> TreeNews { try tree.changes() }
 
     package func misfit(_ node: ImportedNode) -> String? {
@@ -78,9 +121,6 @@ package final class EnsembleTarget: TreeTarget {
         guard key.isRoot || ZNodePath.isValid(key.bytes) else { return "ZooKeeper does not allow its name" }
         guard node.key.isRoot || key.name != Self.filler.name else {
             return "the export needs its name to raise sequence counters"
-        }
-        guard node.key.isRoot || key.name != EnsembleTree.importMarkerKey.name else {
-            return "it marks an unfinished import, so the nodes beside it may be incomplete"
         }
         let bytes = EnsembleRequest.create(key, nil, node.acl).body.count + (node.value?.count ?? 0)
         guard bytes + CopyLimits.packetOverheadBytes > packetBytesMax else { return nil }
@@ -97,9 +137,15 @@ package final class EnsembleTarget: TreeTarget {
         for write in writes {
             let (wanted, key) = (write.wanted, write.wanted.key.placed(at: tree.top))
             if let held = write.held {
-                if held.value != wanted.value { steps.append(Step(key: key, request: .setValue(key, wanted.value))) }
-                if held.acl != wanted.acl { aclChanges.append(Step(key: key, request: .setACL(key, wanted.acl))) }
+                if held.value != wanted.value {
+                    steps.append(Step(key: key, request: .setValue(key, wanted.value, version: held.version)))
+                }
+                if held.acl != wanted.acl {
+                    aclChanges.append(Step(key: key, request: .setACL(key, wanted.acl)))
+                    aclVersions[wanted.key] = held.aclVersion...held.aclVersion &+ (held.aclVersion < .max ? 1 : 0)
+                }
             } else {
+                aclVersions[wanted.key] = nil
                 steps.append(Step(key: key, request: .create(key, wanted.value, wanted.acl)))
             }
             let filler = Self.filler.placed(at: key)
@@ -124,13 +170,27 @@ package final class EnsembleTarget: TreeTarget {
 
     package func finish(at position: UInt64) throws(CopyFailure) {
         try outrun(position)
-        if exchange(&mayHaveFinished, with: true),
-            try remote.exchange([EnsembleRequest(.exists, Self.marker)])[0].error == ZooKeeperError.noNode.rawValue
-        {
-            return
-        }
+        if exchange(&mayHaveFinished, with: true), try readMarker() == nil { return }
         try run([Step(key: Self.marker, request: .delete(Self.marker))])
     }
+
+    private func readMarker() throws(CopyFailure) -> (marker: Marker?, stat: RemoteStat)? {
+        var found = try remote.exchange([EnsembleRequest(.sync, .root), EnsembleRequest(.getData, Self.marker)])[1]
+        guard found.error == 0, let value = try? found.body.readBytes(), let stat = tree.stat(in: found) else {
+            return nil
+        }
+        return (JSONDocument.decodeReply(Marker.self, from: value), stat)
+    }
+
+    /// After a failure, the marker tells whether the multi has run.
+    private func currentVersion() throws(CopyFailure) -> Int32 {
+        if let markerVersion { return markerVersion }
+        guard let found = try readMarker(), found.marker?.run == state.run else { throw takenOver }
+        state.own.add(UInt64(clamping: found.stat.stamp.modified))
+        return found.stat.version
+    }
+
+    private var takenOver: CopyFailure { .refused("another run has taken over the copy in \(remote.name)") }
 
     /// Sends at least one multi, so that the marker is checked.
     private func run(_ steps: [Step]) throws(CopyFailure) {
@@ -145,20 +205,32 @@ package final class EnsembleTarget: TreeTarget {
             if count < rest.count, count > 1, rest[rest.startIndex + count].request.code == .delete { count -= 1 }
             let part = rest.prefix(max(count, 1))
             rest = rest.dropFirst(part.count)
-            let multi = EnsembleRequest.multi([.check(Self.marker, version: markerVersion)] + part.map(\.request))
-            let reply = try remote.exchange([multi])[0]
+            let version = try currentVersion()
+            markerVersion = nil
+            let own = EnsembleRequest.setValue(Self.marker, JSONDocument.encode(state), version: version)
+            var reply = try remote.exchange([.multi([own] + part.map(\.request))])[0]
             let failed: (step: Int, error: Int32)?
-            do { failed = try reply.failureOfMulti() } catch { throw .refused("\(remote.name) sent a malformed reply") }
+            do throws(ByteError) {
+                failed = try reply.failureOfMulti()
+                if failed == nil {
+                    // The type, the flag for the end and the error precede the marker's `Stat`.
+                    _ = try (reply.body.readInt(), reply.body.readBool(), reply.body.readInt())
+                    let stat = try RemoteStat(&reply.body)
+                    state.own.add(UInt64(clamping: stat.stamp.modified))
+                    markerVersion = stat.version
+                }
+            } catch {
+                throw .refused("\(remote.name) sent a malformed reply")
+            }
             guard let (step, error) = failed else { continue }
-            let isOfMarker = step == 0 && [.noNode, .badVersion].contains(ZooKeeperError(rawValue: error))
-            guard !isOfMarker else { throw .refused("another run has taken over the copy in \(remote.name)") }
             throw failure(error, at: part.dropFirst(max(step - 1, 0)).first?.key ?? Self.marker)
         } while !rest.isEmpty
     }
 
     private func failure(_ error: Int32, at key: Key) -> CopyFailure {
         switch ZooKeeperError(rawValue: error) {
-        case .noNode, .nodeExists, .notEmpty: .unavailable("\(key.text) has just changed in \(remote.name)")
+        case .noNode, .nodeExists, .notEmpty, .badVersion:
+            .unavailable("\(key.text) has just changed in \(remote.name)")
         case .noAuth:
             .refused(
                 "an ACL in \(remote.name) forbids writing \(key.text); log in as its superuser with \(remote.loginAdvice)"

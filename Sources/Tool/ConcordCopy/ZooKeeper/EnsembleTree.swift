@@ -5,8 +5,6 @@ internal import ConcordZooKeeper
 /// A subtree as ZooKeeper's protocol shows it, without `/zookeeper`.
 package final class EnsembleTree: TreeSource {
     package static let builtInKey = Key(text: "/zookeeper")
-    /// The child that the top of an unfinished import has.
-    package static let importMarkerKey = Key(text: "/.concord-copy")
 
     package let remote: any RemoteEnsemble
     package let top: Key
@@ -18,7 +16,7 @@ package final class EnsembleTree: TreeSource {
     /// The nodes that were too large for a `multiRead` when they were last read.
     private var large: Set<Key> = []
     /// The creations by which the tree is recognized: that of its top, or those of the root's children.
-    private var landmarks: [Key: (zxid: Int64, time: UInt64)] = [:]
+    private var creations: [Key: Landmark] = [:]
 
     package init(_ remote: any RemoteEnsemble, top: Key) {
         self.remote = remote
@@ -35,7 +33,11 @@ package final class EnsembleTree: TreeSource {
         if news.hasGap {
             // If the check fails, the next call must tell of the gap again.
             watched = nil
-            try checkLandmarks()
+            guard try has(anyOf: creations.values.sorted { $0.created < $1.created }) else {
+                throw .refused(
+                    "\(remote.name) no longer has the nodes that were copied, so it has lost its data or is another ensemble; the "
+                        + "copy is left as it is")
+            }
             watched = remote.connectionsCount
         }
         return news
@@ -150,29 +152,38 @@ package final class EnsembleTree: TreeSource {
 
     // MARK: Identity
 
+    /// The oldest creations that have been read, which are the most likely to last.
+    package var landmarks: [Landmark] {
+        Array(creations.values.sorted { ($0.created, $0.name) < ($1.created, $1.name) }.prefix(CopyLimits.landmarksMax))
+    }
+
+    /// Whether this tree has all that a move has taken from its own.
+    package func isOrigin(of move: Move) throws(CopyFailure) -> Bool {
+        let note = MoveNote(of: move)
+        guard note.source == top.text, try head() >= move.position else { return false }
+        return try has(anyOf: note.landmarks ?? [])
+    }
+
     private func noteLandmark(_ key: Key, _ found: NodeReading) {
-        guard top.isRoot ? key.parent == Key.root : key.isRoot else { return }
+        guard top.isRoot ? key.parent == Key.root : key.isRoot, key.count <= CopyLimits.landmarkBytesMax else { return }
         if case .node(let node) = found {
-            landmarks[key] = (zxid: node.stamp.created, time: node.contents.createdAt)
+            guard creations.count < CopyLimits.nodesPerVisit || creations[key] != nil else { return }
+            creations[key] = Landmark(
+                key, created: UInt64(clamping: node.stamp.created), modified: node.contents.createdAt)
         } else {
-            landmarks[key] = nil
+            creations[key] = nil
         }
     }
 
     /// An ensemble has no id, and a server accepts any client that has not seen a higher zxid than its own.
-    private func checkLandmarks() throws(CopyFailure) {
-        let keys = landmarks.keys.sorted()
-        guard let example = keys.first else { return }
-        for part in keys.parts(of: CopyLimits.nodesPerVisit) {
-            let replies = try remote.exchange(part.map { EnsembleRequest(.exists, $0.placed(at: top)) })
-            for (key, reply) in zip(part, replies) {
-                guard let found = stat(in: reply), let known = landmarks[key] else { continue }
-                if found.stamp.created == known.zxid, UInt64(clamping: found.createdAt) == known.time { return }
-            }
+    private func has(anyOf marks: [Landmark]) throws(CopyFailure) -> Bool {
+        guard !marks.isEmpty else { return true }
+        return zip(marks, try remote.exchange(marks.map { EnsembleRequest(.exists, $0.name.placed(at: top)) })).contains
+        {
+            guard let found = stat(in: $1) else { return false }
+            return UInt64(clamping: found.stamp.created) == $0.created
+                && UInt64(clamping: found.createdAt) == $0.modified
         }
-        throw .refused(
-            "\(remote.name) no longer has the nodes that were copied, such as \(example.placed(at: top).text), so it has "
-                + "lost its data or is another ensemble; the copy is left as it is, and another run would replace it")
     }
 
     // MARK: Many values in one request

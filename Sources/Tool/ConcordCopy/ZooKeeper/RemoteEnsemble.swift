@@ -70,7 +70,6 @@ package struct EnsembleRequest: Sendable {
     /// The mode 1 is that of a persistent, recursive watch.
     static func watch(_ key: Key) -> Self { Self(.addWatch, key) { $0.writeInt(1) } }
     static func delete(_ key: Key) -> Self { Self(.delete, key) { $0.writeInt(-1) } }
-    static func check(_ key: Key, version: Int32) -> Self { Self(.check, key) { $0.writeInt(version) } }
 
     static func create(_ key: Key, _ value: [UInt8]? = nil, _ acl: ACL = .open) -> Self {
         Self(.create, key) {
@@ -80,10 +79,10 @@ package struct EnsembleRequest: Sendable {
         }
     }
 
-    static func setValue(_ key: Key, _ value: [UInt8]?) -> Self {
+    static func setValue(_ key: Key, _ value: [UInt8]?, version: Int32) -> Self {
         Self(.setData, key) {
             $0.writeBuffer(value?[...])
-            $0.writeInt(-1)
+            $0.writeInt(version)
         }
     }
 

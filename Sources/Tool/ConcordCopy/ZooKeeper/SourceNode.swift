@@ -82,7 +82,7 @@ package struct SourceNode {
     package var isEphemeral: Bool { valueStat.isEphemeral && children.isEmpty }
     var childrenCount: Int { max(Int(childrenStat.childrenCount), 0) }
 
-    var stamp: NodeStamp {
+    package var stamp: NodeStamp {
         var stamp = valueStat.stamp
         stamp.aclVersion = aclStat.aclVersion
         // A node that was created anew between the two replies must not look unchanged to the next sweep.
@@ -135,7 +135,7 @@ package struct SourceNode {
 
 /// ZooKeeper's `Stat`.
 struct RemoteStat {
-    let stamp: NodeStamp
+    private(set) var stamp: NodeStamp
     let createdAt, modifiedAt, owner: Int64
     let version, childVersion, aclVersion, valueBytes, childrenCount: Int32
 
@@ -150,6 +150,7 @@ struct RemoteStat {
         valueBytes = try reader.readInt()
         childrenCount = try reader.readInt()
         stamp = NodeStamp(created: created, modified: modified, aclVersion: aclVersion, listed: try reader.readLong())
+        stamp.owner = owner
     }
 
     /// The owner `Int64.min` is ZooKeeper's internal mark of a container, and no session.

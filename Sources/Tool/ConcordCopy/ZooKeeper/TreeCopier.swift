@@ -12,11 +12,9 @@ package struct TreeCopier<Source: TreeSource, Target: TreeTarget>: CopyProcess {
         let isComparison: Bool
         let head: UInt64
         let startedAt: UInt64
-        /// Whether it began after the goal became `finish`.
+        /// Whether it began after the source was closed.
         let isFinal: Bool
         var hasGap = false
-        /// The changes that visits had found when it ended.
-        var changesCount = 0
     }
 
     /// It must not be `copy`.
@@ -30,18 +28,22 @@ package struct TreeCopier<Source: TreeSource, Target: TreeTarget>: CopyProcess {
     /// Whether the target has been unwatched at any time since the last comparison began.
     private var needsComparison = true
     private var failedComparisons = 0
-    /// The sweeps after the word that have found a change. The first may find one from before the word.
-    private var failedSweeps = 0
     private var nextSweepAt: UInt64 = 0
+    private var sweptAt: UInt64 = 0
+    private let top: Key
     private var nextTouchAt: UInt64 = 0
-    /// `nil` from the sight of a writer to the next step, since the time of a step is that of its start.
-    private var quietSince: UInt64?
+    private var ending: Ending
     /// Once set, the target may be in use, and nothing else is written.
     private var isFinishing = false
 
     /// - Parameter onSkip: is told of each node that cannot be copied, and why.
-    package init(from source: Source, to target: Target, onSkip: @escaping (Key, String) -> Void) {
+    package init(
+        from source: Source, top: Key, to target: Target, fence: any SourceFence,
+        onSkip: @escaping (Key, String) -> Void
+    ) {
+        ending = Ending(fence)
         goal = .follow
+        self.top = top
         mirror = TreeMirror(source, target, onSkip: onSkip)
     }
 
@@ -49,17 +51,22 @@ package struct TreeCopier<Source: TreeSource, Target: TreeTarget>: CopyProcess {
     package var skipped: [(key: Key, reason: String)] { mirror.skipped.sorted { $0.key < $1.key }.map { ($0, $1) } }
 
     package mutating func step(now: UInt64) throws(CopyFailure) -> CopyOutcome {
-        quietSince = quietSince ?? now
+        ending.beginStep(now: now)
         if isFinishing { return try handOver() }
         let head = try readNews(now: now)
         guard hasBegun else { return try begin(at: head) }
-        try mirror.target.outrun(head)
+        try mirror.target.tend(now: now, position: head)
+        try ending.fence.tend(now: now)
         if progress.stage != .copying { try readTargetNews() }
         if now >= nextTouchAt {
             mirror.enqueue(.root)
             nextTouchAt = now + CopyLimits.touchMilliseconds
         }
         for _ in 0..<CopyLimits.visitsPerStep where mirror.queuedCount > 0 { try mirror.visitSome() }
+        // The first pass finds every node for the first time.
+        if case let changed = mirror.takeChanged(), !changed.isEmpty, progress.stage != .copying {
+            ending.noteWriter(of: changed)
+        }
         progress.lag = UInt64(mirror.queuedCount)
         progress.skipped = mirror.skipped.count
         if progress.stage != .comparing { progress.entries = UInt64(mirror.copied.count) }
@@ -73,9 +80,20 @@ package struct TreeCopier<Source: TreeSource, Target: TreeTarget>: CopyProcess {
         return try continuePass(at: head, now: now)
     }
 
-    package func close() throws(CopyFailure) -> Bool {
+    package func close() throws(CopyFailure) -> CopyAftermath {
         precondition(progress.stage == .finished, "only a finished copy is closed")
-        return try mirror.source.news().notices.contains { $0.kind != .deleted }
+        let holders = try ending.fence.seal()
+        let news = try mirror.source.news()
+        var late = news.notices.filter { $0.kind != .deleted || mirror.copied[$0.key] != nil }.map(\.key)
+        // The watch tells of no ACL, and may have been interrupted.
+        if news.head > progress.position, progress.closure?.isClosed != true {
+            for keys in mirror.copied.keys.sorted().parts(of: CopyLimits.nodesPerSweepStep) {
+                late += zip(keys, try mirror.source.stamps(of: keys)).filter { key, stamp in
+                    stamp?.hasContents(of: mirror.copied[key]) != true || stamp?.listed ?? 0 > progress.position
+                }.map(\.0)
+            }
+        }
+        return CopyAftermath(lateWrites: late.isEmpty ? nil : Set(late).sorted(), holders: holders, after: progress)
     }
 
     private mutating func begin(at head: UInt64) throws(CopyFailure) -> CopyOutcome {
@@ -89,17 +107,18 @@ package struct TreeCopier<Source: TreeSource, Target: TreeTarget>: CopyProcess {
         return .busy
     }
 
-    /// Deletions are no sign of a writer, since sessions, containers and TTL nodes end by themselves.
+    /// Only a visit can tell whether a deletion was the end of a session.
     private mutating func readNews(now: UInt64) throws(CopyFailure) -> UInt64 {
         let news = try mirror.source.news()
         for notice in news.notices {
-            mirror.enqueue(notice.key)
             if notice.kind != .changed, let parent = notice.key.parent { mirror.enqueue(parent) }
-            guard notice.kind != .deleted else { continue }
-            quietSince = nil
-            progress.lastWritten = notice.key
+            mirror.enqueue(notice.key)
         }
-        progress.awaitsWriters = quietSince == nil && goal == .finish && progress.stage == .following
+        if case let written = news.notices.filter({ $0.kind != .deleted }).suffix(CopyLimits.namedWritesMax),
+            !written.isEmpty
+        {
+            ending.noteWriter(of: Set(written.map(\.key)).sorted())
+        }
         guard news.hasGap, hasBegun else { return news.head }
         progress.gaps += 1
         // A pass that began anew at each gap might never reach the last nodes.
@@ -112,10 +131,13 @@ package struct TreeCopier<Source: TreeSource, Target: TreeTarget>: CopyProcess {
         return news.head
     }
 
-    /// A visit undoes another client's write, and finds nothing to do after one of the copy's own.
+    /// A visit finds out whether a write was another client's.
     private mutating func readTargetNews() throws(CopyFailure) {
         let news = try mirror.target.news()
-        for notice in news.notices { mirror.enqueue(notice.key) }
+        for notice in news.notices {
+            if notice.kind != .changed, let parent = notice.key.parent { mirror.enqueue(parent) }
+            mirror.enqueue(notice.key)
+        }
         guard news.hasGap else { return }
         needsComparison = true
         pass?.hasGap = true
@@ -124,30 +146,42 @@ package struct TreeCopier<Source: TreeSource, Target: TreeTarget>: CopyProcess {
     }
 
     private mutating func follow(at head: UInt64, now: UInt64) throws(CopyFailure) -> CopyOutcome {
-        if goal == .finish {
-            // A sweep that began before the word proves nothing, unless the source has stood still since.
-            if let old = pass, quietSince == nil || !old.isFinal && old.head != head { pass = nil }
-            guard quietSince != nil else {
-                proof = nil
-                return .idle
+        let wasClosed = progress.closure != nil
+        var isClosed = false
+        if goal.ends {
+            isClosed = try ending.advance(
+                goal: goal, seenUntil: now, now: now, &progress, and: owners, isComplete: mirror.skipped.isEmpty)
+            // A sweep that began before the source was closed proves nothing, unless the source has stood still since.
+            if isClosed, !wasClosed {
+                if pass?.head != head { pass = nil }
+                return .busy
             }
+            if wasClosed, !isClosed { (pass, proof) = (nil, nil) }
         }
         if pass != nil { return try continuePass(at: head, now: now) }
-        let isProven = proof.map { $0.head == head || $0.isFinal && mirror.lastChanged == nil } ?? false
-        guard isProven else {
-            guard goal == .finish || now >= nextSweepAt else { return .idle }
-            if proof?.isFinal == true { failedSweeps += 1 }
-            progress.awaitsWriters = failedSweeps > 1
-            progress.lastWritten = mirror.lastChanged
+        guard let proof, proof.head == head || isClosed && proof.isFinal else {
+            guard isClosed || now >= (goal.ends ? sweptAt + CopyLimits.holdersMilliseconds : nextSweepAt) else {
+                return .idle
+            }
             beginPass(isComparison: false, at: head, now: now)
             return try continuePass(at: head, now: now)
         }
-        guard goal == .finish, now >= (quietSince ?? now) + CopyLimits.quietMilliseconds else { return .idle }
+        guard isClosed else { return .idle }
         try mirror.settle()
         progress.entries = UInt64(mirror.copied.count)
         progress.skipped = mirror.skipped.count
         isFinishing = true
         return try handOver()
+    }
+
+    /// Ephemeral nodes do not move, so their sessions would go on holding locks that are free in the target.
+    private var owners: [Holder] {
+        Dictionary(grouping: mirror.ephemeral, by: \.value.owner).sorted { $0.key < $1.key }.map { session, nodes in
+            let example = (nodes.map(\.key).min() ?? .root).placed(at: top).text
+            let more = nodes.count > 1 ? " and \(nodes.count - 1) more" : ""
+            return Holder(
+                "the session 0x\(String(UInt64(bitPattern: session), radix: 16)) owns \(example)\(more)", .goesOn)
+        }
     }
 
     private mutating func handOver() throws(CopyFailure) -> CopyOutcome {
@@ -160,11 +194,12 @@ package struct TreeCopier<Source: TreeSource, Target: TreeTarget>: CopyProcess {
 
     private mutating func beginPass(isComparison: Bool, at head: UInt64, now: UInt64) {
         let keys = Array(mirror.copied.keys) + mirror.ephemeral.keys + mirror.skipped.keys
-        pass = Pass(rest: keys[...], isComparison: isComparison, head: head, startedAt: now, isFinal: goal == .finish)
-        // A visit between two final sweeps hides a writer's change from the second, so it counts as that one's finding.
-        let hasWriter = proof?.isFinal == true && proof?.changesCount != mirror.changesCount
-        if isComparison || !hasWriter { mirror.forgetFindings() }
-        if isComparison { needsComparison = false }
+        pass = Pass(
+            rest: keys[...], isComparison: isComparison, head: head, startedAt: now, isFinal: progress.closure != nil)
+        if isComparison {
+            mirror.forgetDifferences()
+            needsComparison = false
+        }
         proof = nil
         if progress.stage != .following { progress.entries = 0 }
     }
@@ -197,7 +232,7 @@ package struct TreeCopier<Source: TreeSource, Target: TreeTarget>: CopyProcess {
             beginPass(isComparison: true, at: head, now: now)
         } else if !ended.hasGap {
             proof = ended
-            proof?.changesCount = mirror.changesCount
+            sweptAt = now
             progress.stage = .following
             progress.entries = UInt64(mirror.copied.count)
             let length = ended.isComparison ? 0 : now - ended.startedAt

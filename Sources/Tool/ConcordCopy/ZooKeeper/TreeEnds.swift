@@ -9,6 +9,8 @@ package struct NodeStamp: Equatable, Sendable {
     package var aclVersion: Int32
     /// The zxid of the last creation or deletion of a child.
     package var listed: Int64
+    /// The session of an ephemeral node.
+    package var owner: Int64 = 0
 
     package init(created: Int64, modified: Int64, aclVersion: Int32, listed: Int64) {
         self.created = created
@@ -108,10 +110,11 @@ package protocol TreeTarget {
     /// Claims the target, or takes over from an earlier run.
     /// - Parameter children: those of the source's top.
     func begin(at position: UInt64, children: [Key]) throws(CopyFailure)
-    /// Sees to it that later writes get higher zxids than the source has reached.
-    func outrun(_ position: UInt64) throws(CopyFailure)
+    /// Keeps the claim, and sees to it that later writes get higher zxids than the source has reached.
+    func tend(now: UInt64, position: UInt64) throws(CopyFailure)
+    /// Throws if another client has written one of the nodes.
     func read(_ visits: [NodeVisit]) throws(CopyFailure) -> [NodeReading]
-    /// Tells of the changes since the last call, including the copy's own.
+    /// Tells of the changes since the last call, including the copy's own, unless nobody else can write.
     func news() throws(CopyFailure) -> TreeNews
     /// Returns why the target cannot hold this node.
     func misfit(_ node: ImportedNode) -> String?
@@ -128,4 +131,30 @@ package protocol TreeTarget {
 extension Key {
     /// This key of a copy as a key of the tree in which the copy's top is `top`.
     package func placed(at top: Key) -> Key { top.isRoot ? self : Key(top.bytes + bytes) }
+}
+
+extension TreeSource {
+    /// Reads the whole tree, and returns the nodes that were written, or whose children were, at a zxid that is selected.
+    package func nodes(writtenAt isSelected: (UInt64) -> Bool) throws(CopyFailure) -> [Key] {
+        var (unread, found) = ([Key.root][...], [Key]())
+        while !unread.isEmpty {
+            let keys = Array(unread.prefix(CopyLimits.nodesPerVisit))
+            unread = unread.dropFirst(keys.count)
+            for (key, reading) in zip(keys, try read(keys.map { NodeVisit($0, listsChildren: true) })) {
+                if reading.isWritten(at: isSelected) { found.append(key) }
+                if case .node(let node) = reading { unread += node.children ?? [] }
+            }
+        }
+        return found.sorted()
+    }
+}
+
+extension NodeReading {
+    func isWritten(at isSelected: (UInt64) -> Bool) -> Bool {
+        switch self {
+        case .node(let node): [node.stamp.modified, node.stamp.listed].contains { isSelected(UInt64(clamping: $0)) }
+        case .ephemeral(let stamp): isSelected(UInt64(clamping: stamp.modified))
+        case .missing, .unreadable: false
+        }
+    }
 }

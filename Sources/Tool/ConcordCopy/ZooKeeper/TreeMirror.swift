@@ -1,3 +1,4 @@
+internal import ConcordBytes
 internal import ConcordModel
 
 /// Makes single nodes of the target equal to the source's, and remembers the stamp of each. A visit reads both sides and
@@ -28,9 +29,8 @@ struct TreeMirror<Source: TreeSource, Target: TreeTarget> {
     private var doubts: Set<Key> = []
     /// The nodes that were wrong in the target although the source had not changed them.
     private(set) var differences: (count: Int, example: Key) = (0, .root)
-    /// The last node that a visit has found created or changed.
-    private(set) var lastChanged: Key? { didSet { if lastChanged != nil { changesCount += 1 } } }
-    private(set) var changesCount = 0
+    /// The last few nodes that a visit has found created, changed or deleted.
+    private var changed: [Key] = []
 
     init(_ source: Source, _ target: Target, onSkip: @escaping (Key, String) -> Void) {
         self.source = source
@@ -45,10 +45,11 @@ struct TreeMirror<Source: TreeSource, Target: TreeTarget> {
         queued[key] = listsChildren || queued[key] == true
     }
 
-    mutating func forgetFindings() {
-        differences.count = 0
-        lastChanged = nil
-    }
+    mutating func forgetDifferences() { differences.count = 0 }
+
+    mutating func takeChanged() -> [Key] { exchange(&changed, with: []) }
+
+    private mutating func noteChange(of key: Key) { changed = changed.suffix(CopyLimits.namedWritesMax - 1) + [key] }
 
     /// Queues the nodes whose stamps have changed, of which no notification need have told.
     mutating func check(_ keys: [Key]) throws(CopyFailure) {
@@ -107,9 +108,9 @@ struct TreeMirror<Source: TreeSource, Target: TreeTarget> {
             if reason == nil { return copy(wanted, over: held, isLast: isLast, &plan) }
         case .ephemeral(let stamp):
             ephemeral[key] = stamp
-            if !stamp.hasContents(of: wasEphemeral) { lastChanged = key }
+            if !stamp.hasContents(of: wasEphemeral) { noteChange(of: key) }
         case .unreadable(let text): reason = text
-        case .missing: break
+        case .missing: if copied[key] != nil { noteChange(of: key) }
         }
         guard !key.isRoot else {
             throw .refused("the top of the copy cannot be copied: \(reason ?? "there is no such persistent node")")
@@ -142,7 +143,7 @@ struct TreeMirror<Source: TreeSource, Target: TreeTarget> {
         let (key, known) = (found.contents.key, copied[found.contents.key])
         let (sequence, heldSequence) = (found.contents.nextSequence, held?.contents.nextSequence ?? 0)
         let isUnchanged = found.stamp.hasContents(of: known)
-        if !isUnchanged { lastChanged = key }
+        if !isUnchanged { noteChange(of: key) }
         // A counter cannot be lowered, so a node that has started again at the source starts again here.
         if let known, known.created != found.stamp.created, heldSequence > sequence, !key.isRoot {
             plan.removed.append(key)

@@ -43,10 +43,6 @@ extension ToolDeclaration {
         "keep-open", help: "Copy once while etcd is in use, and leave the import unfinished for a later run.")
     static let abandonsCopy = Switch(
         "abandon", help: "Give up the unfinished copy. Only an import without --prefix also loses its keys.")
-    static let followsSource = Switch(
-        "follow", help: "Follow the source's changes until the line 'finish' is read from standard input.")
-    static let finishFile = OptionalFlag(
-        "finish-file", .path(), help: "Follow the source's changes until this file is created.")
     static let etcdPrefixes = OptionalFlag(
         "prefix", .repeated("PREFIX"),
         help: "Copy only the keys with this prefix, beside the target's other keys and with new revisions.")
@@ -57,13 +53,16 @@ extension ToolDeclaration {
         "import-etcd", summary: "Copies the keys and leases of a running etcd.",
         discussion: """
             The members must run with --etcd. Without --prefix they must have no etcd keys or leases yet, and refuse \
-            etcd's clients until the import has finished. Keys then keep their revisions, versions and leases; history, \
-            users and roles are not copied. The command copies, compares all keys, and finishes once etcd has had no \
-            writer for a second. With --follow it also waits for your word, so that the writers can run until then. An \
-            interrupted import goes on when the command is run again. Credentials default to etcdctl's variables \
+            etcd's clients until the import has finished. Keys then keep their revisions, versions and leases. Users and roles \
+            come along without their passwords. The command copies, compares all keys, waits until etcd has no writers and no \
+            renewed leases, and closes it if it can. With --follow it also waits for your word, so that the programs can run \
+            until then. Running it again resumes an interrupted import, and after the end names etcd's later writes. \
+            Credentials default to etcdctl's variables \
             ETCDCTL_CACERT, ETCDCTL_CERT, ETCDCTL_KEY, ETCDCTL_USER and ETCDCTL_PASSWORD.
             """,
-        flags: EtcdFlags.source.all + [followsSource, finishFile, keepOpen, etcdPrefixes, abandonsCopy],
+        flags: EtcdFlags.source.all + [
+            followsSource, finishFile, forcesMove, keepsSourceOpen, keepOpen, etcdPrefixes, abandonsCopy,
+        ],
         examples: [
             .init("import-etcd --from http://etcd1:2379 --follow", "Copy while etcd is in use, and finish on request"),
             .init("import-etcd --from http://etcd1:2379", "Copy and finish, once its writers have stopped"),
@@ -75,9 +74,12 @@ extension ToolDeclaration {
         discussion: """
             This works like import-etcd, in the other direction. Keys keep their values and leases, and get new \
             revisions. So that those do not fall, etcd must have been restored with a revision above the cluster's; if \
-            it was not, the command says which. The cluster is only read.
+            it was not, the command says which. At the end, the cluster closes the keys that have moved.
             """,
-        flags: EtcdFlags.target.all + [followsSource, finishFile, etcdPrefixes, allowsLowerRevisions, abandonsCopy],
+        flags: EtcdFlags.target.all + [
+            followsSource, finishFile, forcesMove, keepsSourceOpen, etcdPrefixes, allowsLowerRevisions, undoesStrays,
+            allowsOpenTarget, abandonsCopy,
+        ],
         examples: [
             .init(
                 "export-etcd --to http://etcd1:2379 --follow", "Copy while the cluster is in use, and finish on request"
@@ -112,8 +114,6 @@ extension Tool {
             return fail("this build cannot connect to etcd; it needs the SocketTransport trait")
         #endif
     }
-
-    var followsSource: Bool { parsed[ToolDeclaration.followsSource] || parsed[ToolDeclaration.finishFile] != nil }
 
     /// The token, which is read from its file each time, since a copy may outlast a rotation.
     var currentToken: String? {

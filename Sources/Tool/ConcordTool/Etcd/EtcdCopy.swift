@@ -30,42 +30,98 @@
         }
 
         private func copy() throws(ConcordError) -> ExitCode {
-            if parsed[ToolDeclaration.abandonsCopy] { return try abandon() }
+            let scope = KeyScope(prefixes: prefixes)
+            let peers = (parsed[flags.endpoints] ?? []).compactMap {
+                ConcordEndpoint(setting: $0, usesTLS: tls != TLSOptions())?.description
+            }
+            let claim = ClusterMoves(tool).claim(isImport ? .inward : .outward, of: scope.prefixes, peers: peers)
+            if parsed[ToolDeclaration.abandonsCopy] { return try abandon(scope, claim) }
             let (etcd, cluster) = (try remoteEtcd(), try remoteCluster())
             let (from, to) = isImport ? (etcd, cluster) : (cluster, etcd)
-            let source = EtcdSource(from, scope: KeyScope(prefixes: prefixes))
+            let source = EtcdSource(from, scope: scope)
             let run = try CopyRun(tool, sourceName: from.name, terms: .keys, keepsOpen: keepsOpen)
-            if isImport, prefixes.isEmpty {
-                let target = EtcdImportTarget(to, from: source)
-                return report(try run.copy(from: source, to: target), leases: target.leasesCount, from: from.name)
+            if isImport, let code = try reportIfFinished(run, source, to: cluster, claim, scope) { return code }
+            if !isImport { try checkExport(run, from: cluster, claim) }
+            let staysOpen = parsed[ToolDeclaration.keepsSourceOpen]
+            let closer: (any SourceFence)? =
+                staysOpen ? OpenSource(because: "--keep-source-open says so") : isImport ? nil : ClusterFence(claim)
+            let fence = EtcdFence(of: source, target: to, closer: closer, endsLeases: !staysOpen)
+            let credentials = EtcdCredentials(tool, from: from, to: to, scope: scope, claim: isImport ? claim : nil)
+            func move(to target: some CopyTarget<EtcdKeyValue>) throws(ConcordError) -> CopyEnd {
+                var copier = Copier(from: source, to: target, fence: fence, goal: .follow)
+                var end = try run.run(&copier, onceBegun: credentials.carry)
+                // A user may have been deleted meanwhile.
+                do { try run.retrying(credentials.carry) } catch { end.failure = end.failure ?? error.detail }
+                return end
             }
-            let needsRisingRevisions = !isImport && !parsed[ToolDeclaration.allowsLowerRevisions]
-            let target = EtcdWriteTarget(to, from: source, needsRisingRevisions: needsRisingRevisions)
+            if isImport, scope.isWhole {
+                let target = EtcdImportTarget(to, from: source, claim)
+                return report(try move(to: target), leases: target.leasesCount)
+            }
+            warnOfPrefixes(at: source, named: from.name)
+            let keeper: any EtcdGuard =
+                isImport
+                ? ClaimedPrefixes(to, from: source, claim)
+                : EtcdMarker(
+                    to, from: source, needsRisingRevisions: !parsed[ToolDeclaration.allowsLowerRevisions],
+                    overwrites: parsed[ToolDeclaration.undoesStrays])
+            let target = EtcdWriteTarget(to, from: source, guardedBy: keeper)
+            return report(try move(to: target), leases: target.leasesCount)
+        }
+
+        /// Names the late writes of a source whose keys have arrived before.
+        private func reportIfFinished(
+            _ run: CopyRun, _ source: EtcdSource, to cluster: EtcdRemote, _ claim: MoveClaim, _ scope: KeyScope
+        )
+            throws(ConcordError) -> ExitCode?
+        {
+            try run.retrying { () throws(CopyFailure) in
+                guard let earlier = try claim.findEarlier(), !earlier.holdsKeys, try source.isOrigin(of: earlier),
+                    try EtcdSource(cluster, scope: scope).hasKeys()
+                else { return nil }
+                let late = try source.lateWrites(after: earlier.position)
+                return CopyEnd.report(late: late?.map(\.quotedEtcdKey), at: "etcd", after: earlier, by: tool)
+            }
+        }
+
+        private func checkExport(_ run: CopyRun, from cluster: EtcdRemote, _ claim: MoveClaim) throws(ConcordError) {
+            let stranger = EtcdSource(try remoteEtcd(asStranger: true), scope: KeyScope(prefixes: prefixes))
+            try run.retrying { () throws(CopyFailure) in
+                try claim.refuseUnfinishedImport()
+                guard !parsed[ToolDeclaration.allowsOpenTarget], try cluster.hasAccessControl(),
+                    (try? stranger.hasKeys()) != nil
+                else { return }
+                throw .refused(
+                    "Concord has access control, and anybody can read this etcd; run 'etcdctl auth enable' there, let it demand "
+                        + "client certificates, or use --allow-unauthenticated")
+            }
+        }
+
+        private func warnOfPrefixes(at source: EtcdSource, named name: String) {
             if !prefixes.isEmpty, let count = try? source.countOutsideScope(), count > 0 {
-                tool.console.writeError("\(count) keys of \(from.name) have none of the prefixes, and are left out.\n")
+                tool.console.writeError("\(count) keys of \(name) have none of the prefixes, and are left out.\n")
             }
             for prefix in prefixes {
                 guard let hasKeys = try? source.hasKeys(withPrefix: prefix) else { break }
                 let text = Tool.sanitized(String(decoding: prefix, as: UTF8.self))
-                if !hasKeys { tool.console.writeError("warning: no key of \(from.name) has the prefix '\(text)'\n") }
+                if !hasKeys { tool.console.writeError("warning: no key of \(name) has the prefix '\(text)'\n") }
             }
-            let end = try run.copy(from: source, to: target)
-            if !keepsOpen, target.firstRevision <= end.progress.position {
-                tool.console.writeError(
-                    "warning: the new revisions start at \(target.firstRevision), and the old ones have reached "
-                        + "\(end.progress.position); reset what has stored one, such as a fencing token\n")
-            }
-            return report(end, leases: target.leasesCount, from: from.name)
         }
 
-        private func abandon() throws(ConcordError) -> ExitCode {
+        private func abandon(_ scope: KeyScope, _ claim: MoveClaim) throws(ConcordError) -> ExitCode {
             let target = try isImport ? remoteCluster() : remoteEtcd()
-            let deletesKeys = isImport && prefixes.isEmpty
+            let deletesKeys = isImport && scope.isWhole
             do throws(CopyFailure) {
                 if deletesKeys {
-                    try EtcdImportTarget.abandon(at: target)
+                    try EtcdImportTarget.abandon(at: target, claim)
+                } else if isImport {
+                    guard let earlier = try claim.findEarlier(), earlier.holdsKeys else {
+                        throw .refused("Concord holds no unfinished copy of these keys")
+                    }
+                    claim.move.stage = .ended
+                    try claim.begin(after: earlier)
                 } else {
-                    try EtcdWriteTarget.abandon(KeyScope(prefixes: prefixes), at: target)
+                    try EtcdMarker.abandon(scope, at: target)
                 }
             } catch {
                 switch error {
@@ -80,25 +136,17 @@
             return .success
         }
 
-        private func report(_ end: CopyRun.End, leases: Int, from source: String) -> ExitCode {
+        private func report(_ end: CopyEnd, leases: Int) -> ExitCode {
             let progress = end.progress
+            let output = Output(
+                keys: progress.entries, leases: leases, differences: progress.differences,
+                revision: !keepsOpen || progress.isSourceUnchanged ? progress.position : nil)
             let counts = "\(progress.entries) keys and \(leases) leases"
-            if tool.isJSON {
-                let revision = !keepsOpen || progress.isSourceUnchanged ? progress.position : nil
-                tool.console.print(
-                    ToolJSON.text(
-                        of: Output(
-                            keys: progress.entries, leases: leases, differences: progress.differences,
-                            revision: revision)))
-            } else if keepsOpen {
-                tool.console.print("Copied \(counts). Stop etcd's writers, and run this again without --keep-open.")
-            } else {
-                let verb = isImport ? "Imported" : "Exported"
-                tool.console.print("\(verb) \(counts), equal to \(source)'s at revision \(progress.position).")
-            }
-            guard end.hasLateWriter else { return .success }
-            return tool.fail(
-                "a program has written to \(source) after that revision, which is not copied", code: .partial)
+            let summary =
+                keepsOpen
+                ? "Copied \(counts). Stop etcd's writers, and run this again without --keep-open."
+                : "\(isImport ? "Imported" : "Exported") \(counts), equal to \(end.sourceName)'s at revision \(progress.position)."
+            return end.report(output, summary: summary, by: tool)
         }
 
         // MARK: The two ends
@@ -111,20 +159,26 @@
                 gateway: tool.transport)
         }
 
-        private func remoteEtcd() throws(ConcordError) -> EtcdRemote {
-            var options = tool.options
+        private var tls: TLSOptions {
             let hasIdentity = parsed[flags.certificateFile] != nil
-            options.tls = TLSOptions(
+            return TLSOptions(
                 caFile: parsed[flags.caFile] ?? variable("CACERT"),
                 certificateFile: hasIdentity ? parsed[flags.certificateFile] : variable("CERT"),
                 keyFile: hasIdentity ? parsed[flags.keyFile] : variable("KEY"))
-            let usesTLS = options.tls != TLSOptions()
+        }
+
+        /// - Parameter asStranger: whether to show neither a certificate nor a password.
+        private func remoteEtcd(asStranger: Bool = false) throws(ConcordError) -> EtcdRemote {
+            var options = tool.options
+            options.tls = asStranger ? TLSOptions(caFile: tls.caFile) : tls
+            let usesTLS = tls != TLSOptions()
             let endpoints = (parsed[flags.endpoints] ?? []).compactMap {
                 ConcordEndpoint(setting: $0, usesTLS: usesTLS)
             }
             return try EtcdRemote(
                 .init(
-                    name: "etcd", endpoints: endpoints, tls: options.tls, timeout: options.timeout, login: try login(),
+                    name: "etcd", endpoints: endpoints, tls: options.tls, timeout: options.timeout,
+                    login: asStranger ? .token { nil } : try login(),
                     loginAdvice: "--\(flags.userFile.declaration.name) or --\(flags.certificateFile.declaration.name)"),
                 gateway: try ConcordClient.defaultTransport(for: endpoints, options: options))
         }

@@ -1,4 +1,5 @@
 #if SocketTransport
+    import ConcordAPI
     import ConcordClient
     import ConcordCommandLine
     import ConcordCopy
@@ -67,15 +68,17 @@
 
         private var endpoint: ConcordEndpoint { settings.endpoints[turn % settings.endpoints.count] }
 
+        private var metadata: GRPCSocket.Metadata { token.map { [(name: "token", value: $0)] } ?? [] }
+
         private var patience: Duration {
             settings.endpoints.count > 1 ? min(settings.timeout / 2, EtcdRemote.patienceMax) : settings.timeout / 2
         }
 
-        func send(_ calls: [RemoteCall]) throws(CopyFailure) -> [Result<RemoteReply, GRPCStatus>] {
+        func send(_ calls: [RemoteCall], showing run: UInt64) throws(CopyFailure) -> [Result<RemoteReply, GRPCStatus>] {
             guard !calls.isEmpty else { return [] }
             let wasLoggedIn = isLoggedIn
             if !isLoggedIn { try logIn() }
-            let results = try exchange(calls)
+            let results = try exchange(calls, showing: run)
             for case .failure(let status) in results {
                 if status.message.hasSuffix("user name is empty") {
                     throw .refused("\(name) demands credentials; give them with \(settings.loginAdvice)")
@@ -91,7 +94,7 @@
 
         func startWatch(_ call: RemoteCall) throws(CopyFailure) -> Bool {
             guard !usesGateway else { return false }
-            do { try connection().startWatch(call, token: token) } catch { throw failure(error.reason) }
+            do { try connection().startWatch(call, metadata: metadata) } catch { throw failure(error.reason) }
             return true
         }
 
@@ -113,12 +116,16 @@
             isLoggedIn = true
         }
 
-        private func exchange(_ calls: [RemoteCall]) throws(CopyFailure) -> [Result<RemoteReply, GRPCStatus>] {
+        private func exchange(_ calls: [RemoteCall], showing run: UInt64 = 0) throws(CopyFailure) -> [Result<
+            RemoteReply, GRPCStatus
+        >] {
             var results: [Result<RemoteReply, GRPCStatus>] = []
             var grpcReason: String?
+            let extra =
+                run == 0 ? [] : [(name: MoveDocument.headerName.lowercased(), value: MoveDocument.text(ofRun: run))]
             if !usesGateway, endpoint.pathPrefix.isEmpty {
                 do {
-                    results = try connection().send(calls, token: token)
+                    results = try connection().send(calls, metadata: metadata + extra)
                     speaksGRPC.insert(endpoint)
                 } catch {
                     guard error.isConnected, !speaksGRPC.contains(endpoint), socket?.hasAnswered != true else {
@@ -129,7 +136,7 @@
                 }
             }
             if results.isEmpty {
-                for call in calls { results.append(try askGateway(call, grpcReason: grpcReason)) }
+                for call in calls { results.append(try askGateway(call, extra, grpcReason: grpcReason)) }
                 usesGateway = true
             }
             for case .failure(let status) in results where status.isTransient { throw failure(status.message) }
@@ -159,13 +166,14 @@
         // MARK: The gateway
 
         /// - Parameter grpcReason: why gRPC has just failed, which says more than the same failure of HTTP.
-        private func askGateway(_ call: RemoteCall, grpcReason: String?) throws(CopyFailure)
+        private func askGateway(_ call: RemoteCall, _ extra: GRPCSocket.Metadata, grpcReason: String?)
+            throws(CopyFailure)
             -> Result<RemoteReply, GRPCStatus>
         {
             guard let (target, body) = call.gatewayRequest else {
                 throw .refused("\(endpoint) does not pass gRPC, without which \(name)'s leases cannot be renewed")
             }
-            var headers = [("Content-Type", "application/json")]
+            var headers = [(name: "Content-Type", value: "application/json")] + extra
             // Concord's transport adds its token itself.
             if case .password = settings.login, let token { headers.append(("Authorization", token)) }
             let reply: TransportReply

@@ -8,6 +8,8 @@
 
     /// A gRPC connection to one member. Its calls block.
     final class GRPCSocket {
+        typealias Metadata = [(name: String, value: String)]
+
         struct Failure: Error {
             let reason: String
             /// Whether something is listening there, which may speak another protocol.
@@ -35,21 +37,21 @@
 
         var hasAnswered: Bool { client.hasAnswered }
 
-        func send(_ calls: [RemoteCall], token: String?) throws(Failure) -> [Result<RemoteReply, GRPCStatus>] {
+        func send(_ calls: [RemoteCall], metadata: Metadata) throws(Failure) -> [Result<RemoteReply, GRPCStatus>] {
             var results: [Result<RemoteReply, GRPCStatus>] = []
             var ids: [Int32] = []
             for call in calls {
                 while ids.count < min(calls.count, results.count + EtcdRemote.callsAtOnceMax) {
-                    ids.append(try start(calls[ids.count], token: token))
+                    ids.append(try start(calls[ids.count], metadata: metadata))
                 }
                 results.append(try result(of: call, id: ids[results.count]))
             }
             return results
         }
 
-        func startWatch(_ call: RemoteCall, token: String?) throws(Failure) {
+        func startWatch(_ call: RemoteCall, metadata: Metadata) throws(Failure) {
             if let watch { client.cancel(watch.id) }
-            watch = (try start(call, token: token), call)
+            watch = (try start(call, metadata: metadata), call)
         }
 
         /// Returns `nil` if there is no watch, or it has ended.
@@ -63,9 +65,11 @@
             return reply
         }
 
-        private func start(_ call: RemoteCall, token: String?) throws(Failure) -> Int32 {
-            let metadata = token.map { [(name: "token", value: $0)] } ?? []
-            guard let id = client.start(call.grpcPath, messages: call.messages, metadata: metadata) else {
+        private func start(_ call: RemoteCall, metadata: Metadata) throws(Failure) -> Int32 {
+            guard
+                let id = client.start(
+                    call.grpcPath, messages: call.messages, metadata: metadata, staysOpen: call.isStream)
+            else {
                 throw Failure(reason: "the connection takes no more calls")
             }
             return id
@@ -79,6 +83,10 @@
                 case .message(let message):
                     do { try reply.add(message, to: call) } catch { throw Failure(reason: "the response is malformed") }
                     hasMessage = true
+                    if case .renew(let ids) = call, reply.leases.count == ids.count {
+                        client.cancel(id)
+                        return .success(reply)
+                    }
                 case .end(let status):
                     guard hasAnswered || status.code != .unavailable else { throw Failure(reason: status.message) }
                     guard status.code == .ok else { return .failure(status) }

@@ -6,6 +6,7 @@ import Foundation
 extension ToolDeclaration {
     static let changesCount = OptionalFlag(
         "count", short: "n", .integer(in: 1...Int.max), help: "Show only this many changes.")
+    static let historyKey = Argument("PATH", .text.named("PATH"), help: "A node's path, or etcd:KEY or consul:KEY.")
     static let oldVersion = Argument("OLD", .text.named("PATH@REVISION"), help: "The older version, such as /a@41.")
     static let newVersion = OptionalArgument(
         "NEW", .text, help: "The newer version. Defaults to the same node as it is now.")
@@ -16,7 +17,7 @@ extension ToolDeclaration {
             Each line shows the revision, the time in UTC, what happened and the start of the new value. The node \
             may have been deleted. With --json, each change is one line with the whole value.
             """,
-        arguments: [path], flags: [changesCount, at, local],
+        arguments: [historyKey], flags: [changesCount, at, local],
         examples: [.init("history /config/db -n 5", "Show the last five changes")])
 
     static let diff = CommandDeclaration(
@@ -37,8 +38,11 @@ extension Tool {
         var revision = atRevision
         var remaining = parsed[ToolDeclaration.changesCount] ?? .max
         repeat {
-            let page = try await client.history(
-                of: parsed[ToolDeclaration.path], at: revision, limit: min(remaining, 1000), consistency: consistency)
+            let (name, limit) = (parsed[ToolDeclaration.historyKey], min(remaining, 1000))
+            let page =
+                name.hasPrefix("etcd:") || name.hasPrefix("consul:")
+                ? try await client.history(ofFlatKey: name, at: revision, limit: limit)
+                : try await client.history(of: name, at: revision, limit: limit, consistency: consistency)
             for entry in page.entries { show(entry) }
             if console.hasOutputFailed() { return .outputFailed }
             remaining -= page.entries.count

@@ -4,98 +4,98 @@
     import ConcordCommandLine
     import ConcordCopy
     import ConcordModel
-    import Foundation
 
     /// The cluster as the target of an import that follows ZooKeeper. Only the route for imports can set a node's
     /// metadata, and only the ZooKeeper port shows it, so this writes to the one and reads from the other.
     ///
-    /// The copy deletes nodes, so a marker node records which ones are its own: all below its top, or, if that is the
-    /// root, those with certain first names.
+    /// The copy deletes nodes, so its move records which ones are its own: all below its top, except those children of the
+    /// root that the cluster had before.
     final class ClusterTreeTarget: TreeTarget {
-        struct Origin: Codable {
-            let servers: [String]
-            let path: String
-        }
-
-        private struct Marker: Codable {
-            let origin: Origin
-            let run: String
-            var names: Set<String> = []
-            /// Whether any run has had `--overwrite`.
-            var hasOverwritten: Bool?
-            /// The source's zxid when the last run began.
-            var zxid: UInt64?
-        }
-
-        private static let markerKey = EnsembleTree.importMarkerKey
-
         let sequenceStepMax = UInt64.max
-        private let client: ConcordClient
+        private let cluster: ClusterMoves
+        private let claim: MoveClaim
+        private let source: EnsembleTree
         private let tree: EnsembleTree
         private let limits: ImportLimits
         private let overwrites: Bool
         private let raisesRevision: Bool
-        private var marker: Marker
-        /// The cluster's revision is at least this.
-        private var revision: UInt64 = 0
-        private var mayHaveFinished = false
 
-        init(_ tree: EnsembleTree, of tool: Tool, from origin: Origin, limits: ImportLimits) {
-            client = tool.client
+        init(_ tree: EnsembleTree, of tool: Tool, from source: EnsembleTree, _ claim: MoveClaim, limits: ImportLimits) {
+            cluster = ClusterMoves(tool)
+            self.claim = claim
+            self.source = source
             self.tree = tree
             self.limits = limits
             overwrites = tool.parsed[ToolDeclaration.overwrite]
             raisesRevision = !tool.parsed[ToolDeclaration.allowsLowerZxids]
-            marker = Marker(origin: origin, run: UUID().uuidString)
         }
 
-        var hasAdoptedNodes: Bool { marker.hasOverwritten == true }
-        private var markerPath: String { Self.markerKey.placed(at: tree.top).text }
+        var hasAdoptedNodes: Bool { claim.note.hasOverwritten == true }
 
         func begin(at position: UInt64, children: [Key]) throws(CopyFailure) {
-            _ = try tree.head()
-            marker.hasOverwritten = overwrites
-            marker.zxid = position
-            if let old = try readMarker() {
-                let servers = Set(marker.origin.servers)
-                guard old.origin.path == marker.origin.path, !servers.isDisjoint(with: old.origin.servers) else {
+            try checkPort()
+            let earlier = try claim.findEarlier()
+            if let earlier, earlier.holdsKeys, MoveNote(of: earlier).hasOverwritten != nil {
+                guard try source.isOrigin(of: earlier) else {
                     throw .refused(
-                        "Concord holds an unfinished copy from \(old.origin.servers.joined(separator: ",")); finish it, "
-                            + "or delete \(markerPath) and the copied nodes")
+                        "Concord holds an unfinished import of \(MoveNote(of: earlier).source ?? "/") from "
+                            + "\(earlier.peers.joined(separator: ",")), and this ZooKeeper has lost data or is another; the copy is "
+                            + "left as it is. Finish it from its own source, or run 'concord moves end \(earlier.name)' to use the "
+                            + "nodes as they are")
                 }
-                if let zxid = old.zxid, position < zxid {
-                    throw .refused(
-                        "ZooKeeper's zxid has fallen from \(zxid) to \(position), so it has lost data that the copy "
-                            + "may still hold; to replace the copy, delete \(markerPath) and the copied nodes")
-                }
-                marker.names = old.names
-                if old.hasOverwritten == true { marker.hasOverwritten = true }
-            } else if !tree.top.isRoot, !overwrites, let top = try node(at: tree.top.text),
-                top.childrenCount > 0 || top.value?.bytes.isEmpty == false
-            {
-                throw overlap(at: tree.top)
+                claim.note = MoveNote(of: earlier)
+                claim.move.spared = earlier.spared
+            } else {
+                claim.move.spared = try spared(beside: children)
             }
-            let names = try newNames(among: children)
-            try outrun(position)
-            try writeMarker(adding: names)
-            guard case .node = try tree.read([NodeVisit(Self.markerKey, listsChildren: false)])[0] else {
-                throw .refused("--via must name the ZooKeeper port of the cluster in --endpoints, and may read there")
+            claim.note.source = source.top.text
+            claim.move.position = position
+            try claim.begin(after: earlier, raisesRevision: raisesRevision)
+            // A program may have created a node just before the move began.
+            if claim.note.hasOverwritten == nil, (try? spared(beside: children)) != claim.move.spared {
+                try claim.report(.ended)
+                claim.move.stage = .copying
+                throw .unavailable("the nodes in Concord have just changed")
+            }
+            claim.note.hasOverwritten = overwrites || hasAdoptedNodes
+        }
+
+        /// Returns the children of the root that are not the copy's, and refuses nodes that are in its way.
+        private func spared(beside children: [Key]) throws(CopyFailure) -> [KeyPrefix] {
+            guard case .node(let top) = try tree.read([NodeVisit(.root, listsChildren: true)])[0] else { return [] }
+            guard tree.top.isRoot else {
+                guard overwrites || top.childrenCount == 0 && top.contents.value?.isEmpty != false else {
+                    throw overlap(at: tree.top)
+                }
+                return []
+            }
+            let (held, wanted) = (Set(top.children ?? []), Set(children))
+            if !overwrites, let key = held.intersection(wanted).min() { throw overlap(at: key) }
+            let others = held.subtracting(wanted).sorted().compactMap { KeyPrefix(.kv, $0.bytes) }
+            guard others.count <= MoveLimits.sparedMax else {
+                throw .refused(
+                    "Concord's root has more than \(MoveLimits.sparedMax) other children; copy to a path with --to")
+            }
+            return others
+        }
+
+        /// The port has a cluster's nodes with its revisions, and no other cluster is likely to be between these two.
+        private func checkPort() throws(CopyFailure) {
+            let revision = { [cluster] () throws(CopyFailure) in
+                try cluster.call { client throws(ConcordError) in
+                    try await client.send(TransportRequest(method: "GET", target: "/v1/moves")).header(
+                        "Concord-Revision")
+                }.flatMap { UInt64($0) } ?? 0
+            }
+            let (before, shown, after) = (try revision(), try tree.head(), try revision())
+            guard before <= shown, shown <= after else {
+                throw .refused("--via must name the ZooKeeper port of the cluster in --endpoints")
             }
         }
 
-        /// The margin spares a request for each of the source's changes.
-        func outrun(_ position: UInt64) throws(CopyFailure) {
-            guard raisesRevision, revision <= position + CopyLimits.revisionMargin / 2 else { return }
-            let least = position + CopyLimits.revisionMargin
-            do {
-                try call { client throws(ConcordError) in try await client.raiseRevision(to: least) }
-            } catch {
-                guard case .refused(let reason) = error else { throw error }
-                throw .refused(
-                    "the cluster's revision cannot be raised above ZooKeeper's zxid \(position): \(reason); "
-                        + "--allow-lower-revisions does without")
-            }
-            revision = least
+        func tend(now: UInt64, position: UInt64) throws(CopyFailure) {
+            claim.move.position = position
+            try claim.tend(now: now)
         }
 
         func read(_ visits: [NodeVisit]) throws(CopyFailure) -> [NodeReading] {
@@ -107,17 +107,10 @@
             }
         }
 
-        func news() throws(CopyFailure) -> TreeNews {
-            var news = try tree.changes()
-            news.notices.removeAll { !isOwn($0.key) }
-            return news
-        }
+        func news() -> TreeNews { TreeNews(head: 0, notices: [], hasGap: false) }
 
         func misfit(_ node: ImportedNode) -> String? {
             let node = placed(node)
-            guard node.key != Self.markerKey.placed(at: tree.top) else {
-                return "its name is that of the copy's marker"
-            }
             do throws(SkipReason) {
                 if !node.key.isRoot { try ImportLimits.check(name: node.key.name, of: node.key) }
                 try limits.check(node)
@@ -136,9 +129,11 @@
         }
 
         func write(_ writes: [MirroredWrite]) throws(CopyFailure) {
-            try checkMarker()
-            let names = try newNames(among: writes.map(\.wanted.key))
-            if !names.isEmpty { try writeMarker(adding: names) }
+            for key in writes.map(\.wanted.key) where !isOwn(key) {
+                guard overwrites else { throw overlap(at: key) }
+                claim.move.spared.removeAll { $0.contains(key) }
+            }
+            claim.note.landmarks = source.landmarks
             var rest = writes.map { TransactionElement(importing: placed($0.wanted)).json }[...]
             while !rest.isEmpty {
                 var bytes = 0
@@ -146,27 +141,29 @@
                     bytes += $0.count + 1
                     return bytes <= ImportLimits.batchBytesMax
                 }
-                let batch = Array(rest.prefix(max(fitting.count, 1)))
-                try call { client throws(ConcordError) in try await client.importNodes(batch, overwrites: true) }
+                let batch = rest.prefix(max(fitting.count, 1))
+                try post("/v1/import", #"{"overwrite":true,"nodes":["#, batch)
                 rest = rest.dropFirst(batch.count)
             }
         }
 
         func delete(_ keys: [Key]) throws(CopyFailure) {
-            try checkMarker()
             for start in stride(from: 0, to: keys.count, by: limits.batchNodesMax) {
                 let steps = keys[start...].prefix(limits.batchNodesMax).map {
-                    TransactionStep.delete($0.placed(at: tree.top).text)
+                    JSONDocument.encode(["op": "delete", "path": $0.placed(at: tree.top).text])
                 }
-                try call { client throws(ConcordError) in _ = try await client.transaction(then: steps) }
+                try post("/v1/txn", #"{"then":["#, steps[...])
             }
         }
 
         func finish(at position: UInt64) throws(CopyFailure) {
-            if mayHaveFinished, try readMarker() == nil { return }
-            try checkMarker()
-            mayHaveFinished = true
-            try call { [markerPath] client throws(ConcordError) in _ = try await client.delete(markerPath) }
+            claim.move.position = position
+            try claim.report(.finished)
+        }
+
+        private func post(_ target: String, _ start: String, _ elements: ArraySlice<[UInt8]>) throws(CopyFailure) {
+            let body = start.utf8 + Array(elements.joined(separator: ",".utf8)) + "]}".utf8
+            try claim.write { run throws(CopyFailure) in try cluster.send("POST", target, body, showing: run) }
         }
 
         private func placed(_ node: ImportedNode) -> ImportedNode {
@@ -175,122 +172,10 @@
             return node
         }
 
-        // MARK: The marker
-
-        /// Refuses a path that an unfinished copy has claimed, whose next run would overwrite whatever is put there.
-        /// - Parameter canResume: whether the caller takes over a copy to the same path.
-        static func refuseCopies(around top: Key, canResume: Bool, client: ConcordClient) async throws(ConcordError) {
-            var next: Key? = canResume ? top.parent : top
-            while let owner = next {
-                next = owner.parent
-                let path = markerKey.placed(at: owner).text
-                var found: ConcordNode?
-                do throws(ConcordError) { found = try await client.get(path).node } catch {
-                    // A token may have rights only from the top down.
-                    guard error.code == .notFound || error.status == 403 else { throw error }
-                }
-                guard let data = found?.value?.data, let other = try? JSONDecoder().decode(Marker.self, from: data)
-                else { continue }
-                let isNamed = other.names.contains { top.text == $0 || top.isBelow(Key(text: $0)) }
-                guard isNamed || !owner.isRoot || top.isRoot else { continue }
-                let servers = other.origin.servers.joined(separator: ",")
-                throw ConcordError(
-                    .invalidArgument,
-                    detail: "\(top.text) belongs to an unfinished copy from \(servers); finish that with --follow, or "
-                        + "give it up by deleting \(path)")
-            }
-        }
-
-        /// Returns the nodes from `top` down that have a child with the marker's name.
-        static func markedKeys(below top: Key, client: ConcordClient) async throws(ConcordError) -> [Key] {
-            var owners: [Key] = []
-            var cursor: String?
-            do throws(ConcordError) {
-                repeat {
-                    let page = try await client.listPage(top.text, ListOptions(recursive: true), cursor: cursor)
-                    for node in page.nodes where node.path.hasSuffix(markerKey.text) {
-                        if let owner = Key(text: node.path).parent { owners.append(owner) }
-                    }
-                    cursor = page.next
-                } while cursor != nil
-            } catch {
-                guard error.code == .notFound || error.status == 403 else { throw error }
-            }
-            return owners
-        }
-
-        private func isOwn(_ key: Key) -> Bool {
-            guard key != Self.markerKey else { return false }
-            guard tree.top.isRoot, !key.isRoot else { return true }
-            let name = key.bytes.dropFirst().prefix { $0 != Key.separator }
-            return marker.names.contains("/" + String(decoding: name, as: UTF8.self))
-        }
-
-        /// Returns the children of the root that the copy has yet to claim, if nobody else has them.
-        private func newNames(among keys: [Key]) throws(CopyFailure) -> [String] {
-            let new = keys.filter {
-                tree.top.isRoot && $0.parent == .root && !isOwn($0) && misfit(ImportedNode(key: $0, value: nil)) == nil
-            }
-            for key in new where !overwrites {
-                guard try node(at: key.text) == nil else { throw overlap(at: key) }
-            }
-            return new.map(\.text)
-        }
+        private func isOwn(_ key: Key) -> Bool { claim.move.contains(key.placed(at: tree.top)) }
 
         private func overlap(at key: Key) -> CopyFailure {
             .refused("Concord already has \(key.text); copy to another path with --to, or replace it with --overwrite")
-        }
-
-        private func readMarker() throws(CopyFailure) -> Marker? {
-            guard let node = try node(at: markerPath) else { return nil }
-            guard let found = try? JSONDecoder().decode(Marker.self, from: node.value?.data ?? Data()) else {
-                throw .refused("\(markerPath) is not the marker of a copy; delete it")
-            }
-            return found
-        }
-
-        private func checkMarker() throws(CopyFailure) {
-            guard try readMarker()?.run == marker.run else {
-                throw .refused("another run has taken over the copy in Concord")
-            }
-        }
-
-        private func writeMarker(adding names: [String]) throws(CopyFailure) {
-            var next = marker
-            next.names.formUnion(names)
-            let value = ConcordValue(Data(JSONDocument.encode(next)))
-            try call { [markerPath] client throws(ConcordError) in
-                _ = try await client.put(markerPath, value, createsParents: true)
-            }
-            marker = next
-        }
-
-        // MARK: Requests
-
-        private func node(at path: String) throws(CopyFailure) -> ConcordNode? {
-            try call { client throws(ConcordError) in
-                do throws(ConcordError) { return try await client.get(path).node } catch  where error.code == .notFound
-                {
-                    return nil
-                }
-            }
-        }
-
-        private func call<Value: Sendable>(
-            _ request: @escaping @Sendable (ConcordClient) async throws(ConcordError) -> Value
-        ) throws(CopyFailure) -> Value {
-            do {
-                return try Blocking.wait { [client] () async throws(ConcordError) in try await request(client) }
-            } catch {
-                let text = error.translated.description
-                if error.exitCode == .unavailable { throw .unavailable("Concord does not answer: \(text)") }
-                // After the last three, the next visit finds what another client or a late write has changed.
-                let passing: [ConcordError.Code] = [.clientExpired, .parentNotFound, .notFound, .notEmpty]
-                guard error.outcomeUnknown || passing.contains(error.code) else {
-                    throw .refused("Concord refuses: \(text)")
-                }
-                throw .unavailable("a write to Concord has failed: \(text)")
-            }
         }
     }
 #endif

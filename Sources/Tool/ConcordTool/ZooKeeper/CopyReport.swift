@@ -36,6 +36,8 @@
         private let start = ContinuousClock.now
         private var line: ProgressLine
         private var firstUnmatched: Key?
+        /// One node of each session.
+        private var owners: [Int64: Key] = [:]
 
         init(_ tool: Tool) {
             let style = tool.parsed[ToolDeclaration.progress]
@@ -57,6 +59,11 @@
             let (verb, count) = (verb, output.nodes)
             if printsLines, count % every == 0 { tool.console.writeError("\(verb) \(count)\n") }
             line.show("\(verb) \(count) nodes")
+        }
+
+        mutating func addEphemeral(_ key: Key, owner: Int64) {
+            output.ephemeral += 1
+            owners[owner] = owners[owner] ?? key
         }
 
         mutating func skip(_ key: Key, andBelow: Bool, _ reason: String) {
@@ -88,6 +95,16 @@
             }
             tool.console.print(tool.isJSON ? ToolJSON.text(of: output) : summary)
             if let failure { throw failure }
+            guard owners.isEmpty || output.isDryRun || tool.parsed[ToolDeclaration.forcesMove] else {
+                let names = owners.sorted { $0.value < $1.value }.prefix(20).map {
+                    "0x\(String(UInt64(bitPattern: $0), radix: 16)) owns \($1.text)"
+                }
+                return tool.fail(
+                    Tool.sanitized(
+                        "programs still use ZooKeeper, so a lock may get two holders: the session "
+                            + names.joined(separator: ", "))
+                        + "; stop them before any starts on Concord, or accept that with --force", code: .partial)
+            }
             return output.skippedCount == 0 ? .success : .partial
         }
 

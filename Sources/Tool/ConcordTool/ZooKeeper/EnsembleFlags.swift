@@ -44,6 +44,12 @@ struct EnsembleFlags {
     }
 
     var all: [any FlagProtocol] { [Self.digestFile, jaasFile, service, usesTLS, caFile, certificateFile, keyFile] }
+
+    func misuse(in parsed: ParsedArguments) -> String? {
+        guard (parsed[certificateFile] == nil) != (parsed[keyFile] == nil) else { return nil }
+        return "'--\(certificateFile.declaration.name)' and '--\(keyFile.declaration.name)' must be given together"
+    }
+
     var loginAdvice: String { "--digest-file or --\(jaasFile.declaration.name)" }
 }
 
@@ -55,7 +61,7 @@ struct EnsembleFlags {
                 keyFile: parsed[flags.keyFile])
             let digests = try digestCredentials()
             return EnsembleSession(
-                servers: parsed[ToolDeclaration.ensemble],
+                servers: parsed[ToolDeclaration.ensemble].servers,
                 tls: parsed[flags.usesTLS] || files != TLSOptions() ? try context(files) : nil,
                 credentials: { digests }, login: try saslLogin(flags),
                 timeoutMilliseconds: UInt64(options.timeout.wholeMilliseconds))

@@ -60,7 +60,7 @@
             let pinger = Task { [source] in await source.keepAlive() }
             var failure: ConcordError?
             do throws(ConcordError) {
-                try await refuseCopiesBelow()
+                try await outrun(firstZxid)
                 var visits = [Visit(key: top, isSecond: false)]
                 while !visits.isEmpty {
                     try await perform(visits)
@@ -78,15 +78,17 @@
 
         private func target(of key: Key) -> Key { Key(destination.bytes + key.bytes.dropFirst(top.count)) }
 
-        /// Refuses to overwrite an unfinished copy, whose next run would undo all that programs have written since.
-        private func refuseCopiesBelow() async throws(ConcordError) {
-            guard tool.parsed[ToolDeclaration.overwrite], !tool.parsed[ToolDeclaration.dryRun] else { return }
-            let owners = try await ClusterTreeTarget.markedKeys(below: destination, client: tool.client)
-            for owner in owners {
-                let key = Key(top.bytes + owner.bytes.dropFirst(destination.count))
-                let replies = try await source.exchange([EnsembleRequest(.getACL, key)])
-                guard replies[0].error != ZooKeeperError.noNode.rawValue else { continue }
-                try await ClusterTreeTarget.refuseCopies(around: owner, canResume: false, client: tool.client)
+        /// Programs compare zxids, as fencing tokens and in their caches, so the new ones must be higher.
+        private func outrun(_ zxid: Int64) async throws(ConcordError) {
+            guard !tool.parsed[ToolDeclaration.dryRun], !tool.parsed[ToolDeclaration.allowsLowerZxids] else { return }
+            do {
+                try await tool.client.raiseRevision(to: UInt64(clamping: zxid) + CopyLimits.revisionMargin)
+            } catch  where error.status == 403 || error.status == 400 {
+                throw ConcordError(
+                    .invalidArgument,
+                    detail:
+                        "the cluster's revision cannot be raised above ZooKeeper's zxid \(zxid): \(error.translated.detail); "
+                        + "--allow-lower-revisions does without")
             }
         }
 
@@ -140,7 +142,8 @@
                     throw ConcordError(.notFound, detail: "ZooKeeper has no such node", path: top.text)
                 case .missing: if !visit.isSecond { report.output.vanished += 1 }
                 case .unreadable(let reason): skip(visit, andBelow: true, reason)
-                case .node(let node) where node.isEphemeral: if !visit.isSecond { report.output.ephemeral += 1 }
+                case .node(let node) where node.isEphemeral:
+                    if !visit.isSecond { report.addEphemeral(visit.key, owner: node.stamp.owner) }
                 case .node(let node):
                     if visit.key == top, !visit.isSecond { try await createAncestors() }
                     enqueue(node, visit)

@@ -2,14 +2,34 @@ import ConcordAPI
 import ConcordClient
 import ConcordCommandLine
 import ConcordModel
+import ConcordText
 
 #if SocketTransport
     import ConcordCopy
 #endif
 
+/// The servers of an ensemble as its clients name them, such as `zk1:2181,zk2/kafka`.
+struct ConnectionString: Sendable {
+    let servers: [HostAndPort]
+    /// Empty, or a path.
+    let chroot: String
+
+    init?(_ text: String) {
+        let hosts = text.prefix { $0 != "/" }
+        let names = hosts.split(separator: ",", omittingEmptySubsequences: false).map(String.init)
+        servers = names.compactMap { HostAndPort($0) ?? HostAndPort($0 + ":2181") }.filter { $0.port > 0 }
+        chroot = text.dropFirst(hosts.count) == "/" ? "" : String(text.dropFirst(hosts.count))
+        guard servers.count == names.count else { return nil }
+    }
+}
+
 extension ToolDeclaration {
     static let ensemble = Argument(
-        "HOST:PORT", .list(of: .hostPort()), help: "The ZooKeeper servers, separated by commas.")
+        "SERVERS",
+        ValueParser(placeholder: "SERVERS", expectation: "a connection string, such as zk1:2181,zk2:2181/kafka") {
+            ConnectionString($0)
+        },
+        help: "ZooKeeper's connection string. A path in it is put before PATH.")
     fileprivate static let subtree = OptionalArgument("PATH", .text, help: "The subtree to copy. Defaults to /.")
     fileprivate static let destination = OptionalFlag(
         "to", .text.named("PATH"), help: "Where the subtree goes. Defaults to the same path.")
@@ -36,16 +56,20 @@ extension ToolDeclaration {
             /zookeeper are left out. ZooKeeper does not reveal which nodes are containers or have a TTL, so these \
             become persistent. Missing ancestors are created without a value, open to anyone. A copy to / \
             always replaces the root's value, ACL and counter. Nodes that already exist, cannot be read or do not \
-            fit are reported and skipped, and the exit code is 3. The copy is not atomic: stop the ensemble's writers \
-            first. A warning tells if it changed meanwhile.
+            fit are reported and skipped, and the exit code is 3. So it is if a session still owns a node. The \
+            cluster's revision is raised above ZooKeeper's zxid. The copy is not atomic: stop the ensemble's writers first. A \
+            warning tells if it changed meanwhile.
 
-            With --follow and --via, the writers can run until you give the word. The command then also copies deletions, \
-            compares all nodes, and raises the cluster's revision above ZooKeeper's zxid. It refuses nodes that already \
-            exist, and with --overwrite deletes those of their descendants that ZooKeeper lacks. An interrupted import \
-            goes on when the command is run again.
+            With --follow and --via, the programs can run until you give the word, and the cluster refuses other writes to these \
+            nodes until the end. The command then also copies deletions, compares all nodes, and waits until ZooKeeper has no \
+            writers and no ephemeral nodes. It refuses nodes that already exist, and with --overwrite deletes those of their \
+            descendants that ZooKeeper lacks. Running it again resumes an interrupted import, and after the end names \
+            ZooKeeper's later writes.
             """,
         arguments: [ensemble, subtree],
-        flags: [destination, followsSource, finishFile, via, viaIsPlain, allowsLowerZxids, overwrite, dryRun]
+        flags: [
+            destination, followsSource, finishFile, forcesMove, via, viaIsPlain, allowsLowerZxids, overwrite, dryRun,
+        ]
             + EnsembleFlags.source.all + [readWindow, progress, progressEvery, fencingTokens],
         examples: [
             .init("import-zookeeper zk1:2181,zk2:2181 --dry-run", "Check that everything can be copied"),
@@ -59,13 +83,16 @@ extension ToolDeclaration {
         "export-zookeeper", summary: "Copies the cluster's tree to an empty ZooKeeper ensemble.",
         discussion: """
             This works like import-zookeeper --follow, in the other direction. Without --follow, it finishes once the \
-            tree has had no writer for a second. Nodes keep their values, ACLs and sequence counters, and get new zxids, \
+            tree has no writers and no ephemeral nodes. Nodes keep their values, ACLs and sequence counters, and get new zxids, \
             versions and times. So that zxids do not fall, ZooKeeper must have started from a snapshot with a high enough \
-            name; if it has not, the command says which. Log in as ZooKeeper's superuser if ACLs restrict any node. The \
-            cluster is only read.
+            name; if it has not, the command says which. Log in as ZooKeeper's superuser if ACLs restrict any node. At the \
+            end, the cluster closes the nodes that have moved.
             """,
         arguments: [ensemble, subtree],
-        flags: [destination, followsSource, finishFile, via, viaIsPlain, allowsLowerZxids, packetBytesMax]
+        flags: [
+            destination, followsSource, finishFile, forcesMove, keepsSourceOpen, via, viaIsPlain, allowsLowerZxids,
+            undoesStrays, packetBytesMax,
+        ]
             + EnsembleFlags.target.all,
         examples: [
             .init(
@@ -77,7 +104,9 @@ extension ToolDeclaration {
 extension Tool {
     #if SocketTransport
         func copyZooKeeper(isImport: Bool) async throws(ConcordError) -> ExitCode {
-            let path = parsed[ToolDeclaration.subtree] ?? "/"
+            let (chroot, subtree) = (parsed[ToolDeclaration.ensemble].chroot, parsed[ToolDeclaration.subtree] ?? "/")
+            _ = try znode(subtree)
+            let path = subtree == "/" && !chroot.isEmpty ? chroot : chroot + subtree
             let (top, destination) = (try znode(path), try znode(parsed[ToolDeclaration.destination] ?? path))
             let builtIn = EnsembleTree.builtInKey
             guard ![top, destination].contains(where: { $0 == builtIn || $0.isBelow(builtIn) }) else {
@@ -86,9 +115,6 @@ extension Tool {
             if let misuse = misuseOfFlags(isImport: isImport) { return failUsage(misuse) }
             let copy = ZooKeeperCopy(tool: self, top: top, destination: destination)
             guard isImport else { return try await Blocking.run { () throws(ConcordError) in try copy.exportTree() } }
-            if !parsed[ToolDeclaration.dryRun] {
-                try await ClusterTreeTarget.refuseCopies(around: destination, canResume: followsSource, client: client)
-            }
             if followsSource {
                 let limits = try await importLimits()
                 return try await Blocking.run { () throws(ConcordError) in try copy.importTree(limits: limits) }
@@ -99,11 +125,7 @@ extension Tool {
         }
 
         private func misuseOfFlags(isImport: Bool) -> String? {
-            let flags = isImport ? EnsembleFlags.source : .target
-            guard (parsed[flags.certificateFile] == nil) == (parsed[flags.keyFile] == nil) else {
-                let (certificate, key) = (flags.certificateFile.declaration.name, flags.keyFile.declaration.name)
-                return "'--\(certificate)' and '--\(key)' must be given together"
-            }
+            if let misuse = (isImport ? EnsembleFlags.source : .target).misuse(in: parsed) { return misuse }
             let hasVia = parsed[ToolDeclaration.via] != nil
             if isImport, !followsSource { return hasVia ? "'--via' needs '--follow' or '--finish-file'" : nil }
             if isImport, parsed[ToolDeclaration.dryRun] {

@@ -30,21 +30,46 @@ import ConcordText
         func importTree(limits: ImportLimits) throws(ConcordError) -> ExitCode {
             let (ensemble, cluster) = (try ensemble(.source), try cluster(.source))
             defer { for remote in [ensemble, cluster] { remote.close() } }
-            let servers = tool.parsed[ToolDeclaration.ensemble].map { "\($0.host):\($0.port)" }
+            let (source, claim) = (EnsembleTree(ensemble, top: top), claim(.inward, of: destination))
+            let run = try CopyRun(tool, sourceName: ensemble.name, terms: .nodes(below: top))
+            let code = try run.retrying { () throws(CopyFailure) -> ExitCode? in
+                guard let earlier = try claim.findEarlier(), !earlier.holdsKeys, try source.isOrigin(of: earlier) else {
+                    return nil
+                }
+                let late = try source.nodes { $0 > earlier.position }.map { $0.placed(at: top).text }
+                return CopyEnd.report(late: late.isEmpty ? nil : late, at: ensemble.name, after: earlier, by: tool)
+            }
+            if let code { return code }
             let target = ClusterTreeTarget(
-                EnsembleTree(cluster, top: destination), of: tool, from: .init(servers: servers, path: top.text),
-                limits: limits)
-            return try copy(from: ensemble, to: target, verb: "Imported")
+                EnsembleTree(cluster, top: destination), of: tool, from: source, claim, limits: limits)
+            let fence = OpenSource(
+                because: "it has no such switch, so stop it; this command names its later writes if you run it again")
+            return try copy(run, from: source, to: target, fence: fence, verb: "Imported")
         }
 
         func exportTree() throws(ConcordError) -> ExitCode {
             let (ensemble, cluster) = (try ensemble(.target), try cluster(.target))
             defer { for remote in [ensemble, cluster] { remote.close() } }
+            let (run, claim) = (
+                try CopyRun(tool, sourceName: cluster.name, terms: .nodes(below: top)), claim(.outward, of: top)
+            )
+            try run.retrying(claim.refuseUnfinishedImport)
             let target = EnsembleTarget(
                 EnsembleTree(ensemble, top: destination), origin: top,
                 needsRisingZxids: !tool.parsed[ToolDeclaration.allowsLowerZxids],
-                packetBytesMax: tool.parsed[ToolDeclaration.packetBytesMax])
-            return try copy(from: cluster, to: target, verb: "Exported")
+                overwrites: tool.parsed[ToolDeclaration.undoesStrays],
+                packetBytesMax: tool.parsed[ToolDeclaration.packetBytesMax],
+                random: .random(in: 0 ... .max))
+            let fence: any SourceFence =
+                tool.parsed[ToolDeclaration.keepsSourceOpen]
+                ? OpenSource(because: "--keep-source-open says so") : ClusterFence(claim)
+            return try copy(run, from: EnsembleTree(cluster, top: top), to: target, fence: fence, verb: "Exported")
+        }
+
+        private func claim(_ direction: Move.Direction, of key: Key) -> MoveClaim {
+            let servers = tool.parsed[ToolDeclaration.ensemble].servers.map { "\($0)" }
+            return ClusterMoves(tool).claim(
+                direction, of: [KeyPrefix(.kv, key.bytes)].compactMap(\.self), peers: servers)
         }
 
         private func ensemble(_ flags: EnsembleFlags) throws(ConcordError) -> SessionRemote {
@@ -58,15 +83,16 @@ import ConcordText
             return remote
         }
 
-        private func copy(from source: SessionRemote, to target: some TreeTarget, verb: String)
+        private func copy(
+            _ run: CopyRun, from source: EnsembleTree, to target: some TreeTarget, fence: any SourceFence, verb: String
+        )
             throws(ConcordError) -> ExitCode
         {
-            var copier = TreeCopier(from: EnsembleTree(source, top: top), to: target) { key, reason in
+            var copier = TreeCopier(from: source, top: top, to: target, fence: fence) { key, reason in
                 let line = "skipped \(key.placed(at: top).text) and anything below it: \(reason)"
                 tool.console.writeError(Tool.sanitized(line) + "\n")
             }
-            let end = try CopyRun(tool, sourceName: source.name, terms: .nodes(below: top), keepsOpen: false).run(
-                &copier)
+            let end = try run.run(&copier)
             let listed = copier.skipped.prefix(ImportLimits.listedSkipsMax).map {
                 TransferOutput.Skipped(name: $0.key.placed(at: top).text, reason: $0.reason)
             }
@@ -75,12 +101,9 @@ import ConcordText
                 skippedCount: end.progress.skipped, skipped: listed)
             let counts = [(output.ephemeral, "ephemeral left out"), (output.skippedCount, "skipped")]
             let summary =
-                "\(verb) \(output.nodes) nodes, equal to \(source.name)'s at zxid \(output.zxid)"
+                "\(verb) \(output.nodes) nodes, equal to \(end.sourceName)'s at zxid \(output.zxid)"
                 + counts.filter { $0.0 > 0 }.map { "; \($0.0) \($0.1)" }.joined() + "."
-            tool.console.print(tool.isJSON ? ToolJSON.text(of: output) : summary)
-            guard end.hasLateWriter else { return output.skippedCount == 0 ? .success : .partial }
-            return tool.fail(
-                "a program has written to \(source.name) after that zxid, which is not copied", code: .partial)
+            return end.report(output, summary: summary, skips: output.skippedCount > 0, by: tool)
         }
     }
 

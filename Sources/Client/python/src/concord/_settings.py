@@ -20,7 +20,7 @@ _ENDPOINT = re.compile(
     r"(?::(?P<port>\d{1,5}))?(?P<prefix>(?:/[\w.~:@-]+)*)/?",
     re.ASCII | re.IGNORECASE,
 )
-_TOKEN = re.compile(r"concord_[A-Za-z0-9][\w.-]*_[0-9a-fA-F]{64}", re.ASCII)
+_TOKEN = re.compile(r"concord_[A-Za-z0-9][\w.:@-]*_[0-9a-fA-F]{64}", re.ASCII)
 
 
 def _variable(name: str) -> str | None:

@@ -4,33 +4,32 @@
     import ConcordCopy
     import ConcordModel
     import Foundation
-    import Synchronization
 
     /// Gives a `CopyProcess` its clock, its retries and the operator's word, and reports its progress. It blocks.
     struct CopyRun {
-        struct End {
-            let progress: CopyProgress
-            /// Whether the source was written to just after the copy had finished.
-            var hasLateWriter = false
-        }
-
         /// The words of the progress lines.
         struct Terms {
             static let keys = Terms(entries: "keys", position: "revision", lag: "revisions") { $0.quotedEtcdKey }
+
+            /// Reading its changes costs Consul a listing of all names.
+            static let consulKeys = Terms(entries: "keys", position: "index", lag: "changes", restFactor: 2) {
+                $0.quotedConsulKey
+            }
 
             static func nodes(below top: Key) -> Terms {
                 Terms(entries: "nodes", position: "zxid", lag: "nodes") { $0.placed(at: top).text }
             }
 
             let entries, position, lag: String
+            /// While the copy follows, it rests after each step for this many times as long.
+            var restFactor = 0.0
             let name: @Sendable (Key) -> String
         }
 
         private static let idleSeconds = 0.1
         private static let retrySeconds = 0.2
         private static let reportInterval = Duration.seconds(10)
-        /// Writers are only complained of once the last ones before the word cannot be meant.
-        private static let writersGrace = Duration.seconds(3)
+        private static let namedHoldersMax = 20
         /// A run that does not follow is silent about a failure for this long, which outlasts an election.
         private static let failureGrace = Duration.seconds(3)
         /// Reading the source's changes succeeds between the failures of a target, so one step is no recovery.
@@ -43,7 +42,7 @@
         private let word: FinishWord?
         private let start = ContinuousClock.now
 
-        init(_ tool: Tool, sourceName: String, terms: Terms, keepsOpen: Bool) throws(ConcordError) {
+        init(_ tool: Tool, sourceName: String, terms: Terms, keepsOpen: Bool = false) throws(ConcordError) {
             self.tool = tool
             self.sourceName = sourceName
             self.terms = terms
@@ -52,45 +51,61 @@
                 tool.followsSource ? try FinishWord(file: tool.parsed[ToolDeclaration.finishFile], tool.console) : nil
         }
 
-        func copy<Source, Target>(from source: Source, to target: Target) throws(ConcordError) -> End
-        where Source: CopySource, Target: CopyTarget, Source.Entry == Target.Entry {
-            var copier = Copier(from: source, to: target, goal: .follow)
-            return try run(&copier)
-        }
-
-        func run(_ copier: inout some CopyProcess) throws(ConcordError) -> End {
-            copier.goal = keepsOpen ? .copy : word == nil ? .finish : .follow
+        func run(_ copier: inout some CopyProcess, onceBegun prepare: () throws(CopyFailure) -> Void = {})
+            throws(ConcordError) -> CopyEnd
+        {
             var report = Report(start: start)
             var failingSince: ContinuousClock.Instant?
-            var goodSteps = 0
+            var (goodSteps, isPrepared) = (0, false)
+            var closedAt: ContinuousClock.Instant?
             while true {
-                if copier.goal == .follow, try word?.isGiven() == true {
-                    copier.goal = .finish
-                    report.writersAt = .now + CopyRun.writersGrace
-                }
+                copier.goal = try goal()
+                let began = ContinuousClock.now
                 do throws(CopyFailure) {
-                    let outcome = try copier.step(now: UInt64((ContinuousClock.now - start).wholeMilliseconds))
+                    if copier.hasBegun, !isPrepared { try prepare() }
+                    isPrepared = copier.hasBegun
+                    let outcome = try copier.step(now: UInt64((began - start).wholeMilliseconds))
+                    closedAt = copier.progress.closure == nil ? nil : closedAt ?? began
+                    show(copier.progress, goal: copier.goal, &report)
                     if outcome == .done { break }
                     goodSteps += 1
                     if goodSteps == CopyRun.stepsOfRecovery { failingSince = nil }
-                    show(copier.progress, goal: copier.goal, &report)
+                    if copier.goal == .follow, copier.progress.stage == .following { rest(after: began) }
                     if outcome == .idle { Thread.sleep(forTimeInterval: CopyRun.idleSeconds) }
                 } catch {
                     goodSteps = 0
                     try outlast(error, since: &failingSince, isForever: word != nil && copier.hasBegun, &report)
                 }
             }
-            return keepsOpen ? End(progress: copier.progress) : close(copier)
-        }
-
-        /// The target is in use by now, so a failure here is only remarked on.
-        private func close(_ copier: some CopyProcess) -> End {
-            var end = End(progress: copier.progress)
-            do { end.hasLateWriter = try copier.close() } catch {
-                let leases = terms.entries == Terms.keys.entries ? "ended leases may be left to expire, and " : ""
-                say("warning: \(leases)late writes were not looked for: \(error.text)")
+            var end = CopyEnd(progress: copier.progress, sourceName: sourceName, terms: terms)
+            guard !keepsOpen else { return end }
+            end.pauseMilliseconds = UInt64((.now - (closedAt ?? .now)).wholeMilliseconds)
+            // The target is in use by now, so a failure here undoes nothing.
+            do { end.aftermath = try retrying { [copier] () throws(CopyFailure) in try copier.close() } } catch {
+                end.failure = error.detail
             }
             return end
+        }
+
+        /// Repeats some calls while they fail for a passing reason, until the command's timeout.
+        func retrying<Value>(_ calls: () throws(CopyFailure) -> Value) throws(ConcordError) -> Value {
+            var (report, failingSince) = (Report(start: .now), ContinuousClock.Instant?.none)
+            while true {
+                do { return try calls() } catch { try outlast(error, since: &failingSince, isForever: false, &report) }
+            }
+        }
+
+        private func goal() throws(ConcordError) -> CopyGoal {
+            guard !keepsOpen else { return .copy }
+            let goal = try word?.goal() ?? .finish
+            return goal == .finish && tool.parsed[ToolDeclaration.forcesMove] ? .force : goal
+        }
+
+        private func rest(after began: ContinuousClock.Instant) {
+            let end = ContinuousClock.now + (ContinuousClock.now - began) * terms.restFactor
+            while .now < end, (try? goal()) == .follow {
+                Thread.sleep(forTimeInterval: min(CopyRun.idleSeconds, Double((end - .now).wholeMilliseconds) / 1000))
+            }
         }
 
         private func outlast(
@@ -117,22 +132,19 @@
             var stage = CopyProgress.Stage.copying
             var gaps = 0
             var lineAt: ContinuousClock.Instant
-            var writersAt: ContinuousClock.Instant
+            var waitAt: ContinuousClock.Instant
+            var closure: SourceClosure?
             var failureAt: ContinuousClock.Instant
 
             init(start: ContinuousClock.Instant) {
                 lineAt = start + CopyRun.reportInterval
-                writersAt = start
+                waitAt = start
                 failureAt = start
             }
         }
 
         private func show(_ progress: CopyProgress, goal: CopyGoal, _ report: inout Report) {
-            if progress.awaitsWriters, .now >= report.writersAt {
-                let example = progress.lastWritten.map { ", such as that of \(terms.name($0))" } ?? ""
-                say("\(sourceName) has changed meanwhile; stop its writers\(example)")
-                report.writersAt = .now + CopyRun.reportInterval
-            }
+            showEnding(progress, goal: goal, &report)
             guard let word else { return }
             if progress.gaps > report.gaps, report.stage == .following {
                 say(
@@ -154,7 +166,7 @@
             let isNews = progress.stage == .comparing && report.stage == .copying
             report.stage = progress.stage
             report.gaps = progress.gaps
-            guard isNews || .now >= report.lineAt else { return }
+            guard isNews || .now >= report.lineAt && (!goal.ends || progress.stage != .following) else { return }
             report.lineAt = .now + CopyRun.reportInterval
             let lag = "\(progress.lag) \(terms.lag) behind \(sourceName)"
             switch progress.stage {
@@ -164,63 +176,36 @@
             }
         }
 
-        private func say(_ text: String) { tool.console.writeError(Tool.sanitized(text) + "\n") }
-    }
-
-    /// The operator's word that the writers have stopped: a line on standard input, or a new file.
-    private final class FinishWord: Sendable {
-        private enum Input { case awaited, given, ended }
-
-        private let file: String?
-        private let input = Mutex(Input.awaited)
-
-        init(file: String?, _ console: Console) throws(ConcordError) {
-            self.file = file
-            guard let file else {
-                Thread.detachNewThread { self.read(console) }
-                return
-            }
-            guard !FileManager.default.fileExists(atPath: file) else {
-                throw ConcordError(
-                    .invalidArgument, detail: "\(file) exists already; remove it, or leave out --finish-file")
-            }
-        }
-
-        var advice: String { file.map { "create \($0)" } ?? "type 'finish'" }
-
-        func isGiven() throws(ConcordError) -> Bool {
-            if let file { return FileManager.default.fileExists(atPath: file) }
-            let state = input.withLock { $0 }
-            guard state != .ended else {
-                throw ConcordError(
-                    .invalidArgument, detail: "standard input has ended without 'finish'; use --finish-file instead")
-            }
-            return state == .given
-        }
-
-        private func read(_ console: Console) {
-            var line: [UInt8] = []
-            var hasEnded = false
-            while !hasEnded {
-                let chunk = (try? console.readInput()) ?? []
-                hasEnded = chunk.isEmpty
-                for byte in hasEnded ? [0x0A] : chunk {
-                    if byte > 0x20, line.count < 16 { line.append(byte) }
-                    guard byte == 0x0A else { continue }
-                    if line.elementsEqual("finish".utf8) { return input.withLock { $0 = .given } }
-                    if !line.isEmpty { console.writeError("Once the writers have stopped, \(advice).\n") }
-                    line = []
+        private func showEnding(_ progress: CopyProgress, goal: CopyGoal, _ report: inout Report) {
+            if progress.closure != report.closure {
+                report.closure = progress.closure
+                switch progress.closure {
+                case .closed(let reopening):
+                    say("\(sourceName) takes no more writes. To open it again, run '\(reopening)'.")
+                case .open(let reason):
+                    say(
+                        "warning: \(sourceName) is not closed: \(reason). Keep programs away from it, since their writes would be lost."
+                    )
+                case nil: say("\(sourceName) has been written to again.")
                 }
             }
-            input.withLock { $0 = .ended }
-        }
-    }
-
-    extension CopyFailure {
-        fileprivate var text: String {
-            switch self {
-            case .unavailable(let text), .refused(let text): text
+            let isWaiting = !progress.holders.isEmpty || progress.quietInMilliseconds > 0
+            guard goal == .finish, progress.closure == nil, isWaiting, .now >= report.waitAt else { return }
+            report.waitAt = .now + CopyRun.reportInterval
+            var lines = progress.holders.prefix(CopyRun.namedHoldersMax).map(\.text)
+            if progress.holders.count > lines.count { lines.append("\(progress.holders.count - lines.count) more") }
+            if progress.quietInMilliseconds > 0 {
+                let names = progress.recentWrites.map(terms.name).joined(separator: ", ")
+                lines.append(
+                    "\((progress.quietInMilliseconds + 999) / 1000) s more without a writer"
+                        + (names.isEmpty ? "" : "; the last have written \(names)"))
             }
+            say(
+                "Waiting for the programs at \(sourceName). Stop them, or \(word?.forcing ?? "use --force") to go on without:"
+            )
+            for line in lines { say("  " + line) }
         }
+
+        private func say(_ text: String) { tool.console.writeError(Tool.sanitized(text) + "\n") }
     }
 #endif

@@ -1,0 +1,154 @@
+internal import ConcordAPI
+internal import ConcordConsul
+internal import ConcordModel
+
+/// Names the sessions and machines that still use the side with Consul's keys, and switches the agents away from it.
+/// See docs/internals/decisions/0081.
+package final class ConsulFence: SourceFence {
+    private struct Session {
+        let json: GoJSON
+        var keys: [Key] = []
+        /// When it was last listed.
+        var seenAt: UInt64
+        var isAlive = true
+
+        var delay: UInt64 { json["LockDelay"].asIndex / 1_000_000 }
+        var ttl: UInt64 { DurationText.milliseconds(ArraySlice(json["TTL"].string ?? [])) ?? 0 }
+    }
+
+    private let source: ConsulSource
+    private let claim: MoveClaim
+    private let catalog: CatalogReader
+    private let endsSessions: Bool
+    private var sessions: [String: Session] = [:]
+    private var listedAt: UInt64?
+    private var drainedAt: UInt64?
+    private var now: UInt64 = 0
+
+    /// - Parameter endsSessions: false if the source is to stay in use.
+    package init(of source: ConsulSource, _ claim: MoveClaim, endsSessions: Bool) {
+        self.source = source
+        self.claim = claim
+        self.endsSessions = endsSessions
+        catalog = CatalogReader(source.remote)
+    }
+
+    private var remote: any RemoteConsul { source.remote }
+
+    /// A session that ends before the word may still have its lock delay afterwards.
+    package func tend(now: UInt64) throws(CopyFailure) {
+        self.now = now
+        if listedAt.map({ now >= $0 + CopyLimits.leaseListMilliseconds }) ?? true { try list() }
+    }
+
+    package func holders(now: UInt64) throws(CopyFailure) -> [Holder] {
+        try list()
+        let view = remote.isConcord ? CatalogView() : try catalog.read()
+        var holders = sessions.sorted { $0.key < $1.key }.map { _, session -> Holder in
+            let (name, node) = (session.json["Name"].asText, session.json["Node"].asText)
+            let subject = (name.isEmpty ? "a session" : "the session '\(name)'") + " on \(node)"
+            let key = session.keys.first?.quotedConsulKey
+            guard session.isAlive else {
+                return Holder("\(key ?? "a key") is in the lock delay of \(subject)", .isStopped)
+            }
+            return Holder(
+                subject + (key.map { " holds \($0)" } ?? " is alive"),
+                view.isAlive(node.lowercased()) ? .goesOn : .isStopped)
+        }
+        for (name, node) in view.nodes.sorted(by: { $0.key < $1.key }) where view.isAlive(name) {
+            let services = view.instances.keys.filter { $0.node == name }.map(\.id).sorted()
+            guard !node.isServer || !services.isEmpty else { continue }
+            holders.append(
+                Holder(
+                    node.isServer
+                        ? "the server \(node.name) still has the services \(services.joined(separator: ", "))"
+                        : "the machine \(node.name) still runs Consul's agent", .goesOn))
+        }
+        return holders
+    }
+
+    package func close(now: UInt64) throws(CopyFailure) -> SourceClosure? {
+        guard !remote.isConcord else {
+            try claim.report(.closed)
+            return .closed(reopening: "concord moves end \(claim.move.name)")
+        }
+        if drainedAt == nil {
+            try claim.report(.draining)
+            drainedAt = now + CopyLimits.drainMilliseconds
+        }
+        guard now >= drainedAt ?? 0 else { return nil }
+        try claim.report(.closed)
+        return .open(reason: "it has no such switch, although Concord's agents pass nothing on to it any more")
+    }
+
+    package func reopen() throws(CopyFailure) {
+        try claim.report(.copying)
+        drainedAt = nil
+    }
+
+    /// No session can move, since a server chooses its id. So each one ends in the target as it would at the source, and
+    /// its keys stay in their lock delay until its holder has noticed.
+    func endLocks(at target: any RemoteConsul, run: UInt64) throws(CopyFailure) {
+        try list()
+        for (_, session) in sessions.sorted(by: { $0.key < $1.key }) where !session.keys.isEmpty {
+            let delay = session.isAlive ? max(session.delay, session.ttl) : session.seenAt + session.delay - now
+            let isLong = session.isAlive && session.ttl > ConsulLimits.lockDelayMillisecondsMax
+            let fields: GoJSON = [
+                "Name": session.json["Name"], "Behavior": session.isAlive ? session.json["Behavior"] : "release",
+                "Checks": .array([]), "NodeChecks": .array([]),
+                "LockDelay": GoJSON("\(isLong ? session.delay : max(delay, 1))ms"),
+                "TTL": GoJSON("\(isLong ? session.ttl : ConsulLimits.lockDelayMillisecondsMax)ms"),
+            ]
+            let id = try target.json(for: .put("session/create", fields, run: run))["ID"].asText
+            for name in session.keys {
+                try lock(name, for: id, at: target, run: run)
+            }
+            if !isLong { try target.json(for: .put("session/destroy/\(id)", run: run)) }
+        }
+    }
+
+    /// A lock fails only if an earlier attempt has left it held or delayed, which serves as well.
+    private func lock(_ name: Key, for session: String, at target: any RemoteConsul, run: UInt64) throws(CopyFailure) {
+        // A key that went with its session has a lock delay too, but locking it would bring it back.
+        guard let entry = source.keys.entries[name] else { return }
+        let change = CopiedChange(name: name, entry: entry)
+        let step: GoJSON = [
+            "KV": change.step(replacing: nil)["KV"].setting(["Verb": "lock", "Session": GoJSON(session)])
+        ]
+        let response = try target.response(
+            to: change.isLarge
+                ? entry.put(with: "&acquire=\(session)", run: run) : .put("txn", .array([step]), run: run))
+        guard response.isSuccess || response.status == 409 else { throw target.failure(response) }
+    }
+
+    package func seal() throws(CopyFailure) -> [Holder] {
+        guard endsSessions else { return [] }
+        try list()
+        let ids = sessions.filter(\.value.isAlive).keys.sorted()
+        try claim.write { run throws(CopyFailure) in
+            _ = try remote.jsons(for: ids.map { .put("session/destroy/\($0)", run: remote.isConcord ? run : 0) })
+        }
+        return []
+    }
+
+    private func list() throws(CopyFailure) {
+        let listed = try remote.json(for: .get("session/list")).elements
+        var held: [String: [Key]] = [:]
+        if !listed.isEmpty {
+            for entry in source.keys.entries.values {
+                if let id = entry.session { held[id, default: []].append(entry.name) }
+            }
+        }
+        // It may have ended just now.
+        for (id, session) in sessions where session.isAlive {
+            sessions[id]?.isAlive = false
+            sessions[id]?.seenAt = now
+        }
+        for json in listed {
+            sessions[json["ID"].asText] = Session(
+                json: json, keys: held[json["ID"].asText]?.sorted() ?? [], seenAt: now)
+        }
+        sessions = sessions.filter { $1.isAlive || !$1.keys.isEmpty && now < $1.seenAt + $1.delay }
+        listedAt = now
+    }
+}

@@ -1,0 +1,221 @@
+#if SocketTransport
+    import ConcordAPI
+    import ConcordClient
+    import ConcordCommandLine
+    import ConcordCopy
+    import ConcordModel
+    import Foundation
+
+    /// One run of `concord import-consul` or `concord export-consul`. It blocks.
+    struct ConsulCopy: Sendable {
+        private struct Output: Encodable {
+            var keys: UInt64
+            var tokens: Int
+            /// The source's, at which the copy is equal to it.
+            var index: UInt64
+        }
+
+        let tool: Tool
+        let flags: ConsulFlags
+        let isImport: Bool
+
+        func run() throws(ConcordError) -> ExitCode {
+            let (consul, cluster) = (try remoteConsul(), remoteCluster())
+            let run = try CopyRun(tool, sourceName: isImport ? consul.name : cluster.name, terms: .consulKeys)
+            let claim = ClusterMoves(tool).claim(
+                isImport ? .inward : .outward, of: KeyPrefix.spaces.filter { $0.scope == .consul },
+                peers: try endpoints().map(\.description))
+            let tokens = ConsulTokens(of: consul, and: cluster, claim, secondsUntil: Self.seconds(until:), say: say)
+            let source = ConsulSource(isImport ? consul : cluster)
+            let endsSessions = !isImport || !tool.parsed[ToolDeclaration.keepsSourceOpen]
+            let fence = ConsulFence(of: source, claim, endsSessions: endsSessions)
+            let bridge = BridgeThread(
+                CatalogBridge(between: try remoteConsul(), and: remoteCluster(), isImport: isImport, say: say), say: say
+            )
+            defer { bridge.stop() }
+            if let finished = try run.retrying({ () throws(CopyFailure) in try examine(consul, tokens, claim) }) {
+                return try goOn(after: finished, run, source, bridge)
+            }
+            let target = ConsulTarget(
+                isImport ? cluster : consul, from: source, claim, fence: fence,
+                overwrites: tool.parsed[ToolDeclaration.undoesStrays],
+                random: .random(in: 0 ... .max))
+            var hasBegun = false
+            target.carryAlong = { now, isLast throws(CopyFailure) in
+                try bridge.check()
+                if isImport {
+                    try tokens.carryIn(now: now, isLast: isLast)
+                } else if !hasBegun || isLast {
+                    try tokens.carryRevocationsBack()
+                }
+                if !hasBegun {
+                    let index = isImport ? 0 : claim.note.catalogIndex ?? 0
+                    try bridge.use { $0.adoptedIndex = index }
+                    bridge.begin()
+                    hasBegun = true
+                }
+                guard isLast else { return }
+                let index = try switchExternalServices(bridge)
+                if isImport { claim.note.catalogIndex = index }
+            }
+            var copier = Copier(from: source, to: target, fence: fence, goal: .follow)
+            let end = try run.run(&copier)
+            let skipped = (try? bridge.use(\.skippedCount)) ?? 0
+            let output = Output(keys: end.progress.entries, tokens: tokens.count, index: end.progress.position)
+            let summary =
+                "\(isImport ? "Imported" : "Exported") \(output.keys) keys"
+                + (tokens.count > 0 ? " and \(tokens.count) tokens" : "")
+            let code = end.report(
+                output, summary: summary + ", equal to \(end.sourceName)'s at index \(output.index).",
+                skips: skipped > 0, by: tool)
+            try endBridge(bridge, run)
+            return code
+        }
+
+        /// - Returns: the move, if it has finished before.
+        private func examine(_ consul: ConsulRemote, _ tokens: ConsulTokens, _ claim: MoveClaim) throws(CopyFailure)
+            -> Move?
+        {
+            try tokens.checkOwnToken()
+            if !tokens.hasACLs, try tokens.hasConcordTokens() {
+                guard isImport || tool.parsed[ToolDeclaration.allowsOpenTarget] else {
+                    throw .refused(
+                        "Concord has access control, and Consul has no ACLs; turn them on, or use --allow-unauthenticated"
+                    )
+                }
+                if isImport {
+                    say(
+                        "warning: Consul has no ACLs, so its programs send no token; the agents' --anonymous-token-file must have their rights"
+                    )
+                }
+            }
+            guard let earlier = try claim.findEarlier(), earlier.stage == .finished else { return nil }
+            return try ConsulSource(consul).isOrigin(of: earlier) ? earlier : nil
+        }
+
+        /// Copies the external services for the last time.
+        /// - Returns: the index up to which those of Consul are equal to Concord's.
+        private func switchExternalServices(_ bridge: BridgeThread) throws(CopyFailure) -> UInt64 {
+            try bridge.use { catalogs throws(CopyFailure) in
+                try catalogs.step(now: bridge.now, isLast: true)
+                return catalogs.externalIndex
+            }
+        }
+
+        private func goOn(after move: Move, _ run: CopyRun, _ source: ConsulSource, _ bridge: BridgeThread)
+            throws(ConcordError) -> ExitCode
+        {
+            guard !isImport else {
+                let late = try run.retrying { () throws(CopyFailure) in try source.lateWrites(after: move.position) }
+                try endBridge(bridge, run)
+                return CopyEnd.report(late: late?.map(\.quotedConsulKey), at: "Consul", after: move, by: tool)
+            }
+            say("The keys are in Consul already.")
+            try? bridge.use { $0.hasConsulKeys = true }
+            if tool.followsSource { bridge.begin() }
+            try endBridge(bridge, run)
+            return .success
+        }
+
+        /// On the way back, the machines move after the keys.
+        private func endBridge(_ bridge: BridgeThread, _ run: CopyRun) throws(ConcordError) {
+            if !isImport {
+                guard tool.followsSource else {
+                    return say("To take machines back one at a time, run this again with --follow.")
+                }
+                try run.retrying { () throws(CopyFailure) in try bridge.use { $0.hasConsulKeys = true } }
+                var shown: [String]?
+                while shown?.isEmpty != true {
+                    Thread.sleep(forTimeInterval: 0.5)
+                    let remaining = try run.retrying { () throws(CopyFailure) in try bridge.use(\.remaining) }
+                    guard bridge.hasSucceeded, remaining != shown else { continue }
+                    shown = remaining
+                    guard !remaining.isEmpty else { continue }
+                    let more = remaining.count > 10 ? " and \(remaining.count - 10) more" : ""
+                    say(
+                        "Bridging the catalogs while these are on Concord: \(remaining.prefix(10).joined(separator: ", "))\(more)."
+                    )
+                }
+            }
+            bridge.stop()
+            do {
+                try run.retrying { () throws(CopyFailure) in
+                    try bridge.use { catalogs throws(CopyFailure) in try catalogs.end(now: bridge.now) }
+                }
+            } catch {
+                say("warning: what the bridge has registered is left to expire: \(error.detail)")
+            }
+        }
+
+        private var say: @Sendable (String) -> Void {
+            { [console = tool.console] in console.writeError(Tool.sanitized($0) + "\n") }
+        }
+
+        private static func seconds(until time: String) -> Int64? {
+            (try? Date(time.replacing(/\.[0-9]+/, with: ""), strategy: .iso8601.timeZoneSeparator(.colon))).map {
+                Int64($0.timeIntervalSinceNow)
+            }
+        }
+
+        // MARK: The two ends
+
+        private func remoteCluster() -> ConsulRemote {
+            ConsulRemote(isConcord: true, endpoints: tool.parsed.endpoints, transport: tool.transport, token: nil)
+        }
+
+        private func remoteConsul() throws(ConcordError) -> ConsulRemote {
+            var options = tool.options
+            options.tls = tls
+            let endpoints = try endpoints()
+            return ConsulRemote(
+                isConcord: false, endpoints: endpoints,
+                transport: try ConcordClient.defaultTransport(for: endpoints, options: options),
+                token: try token())
+        }
+
+        private var tls: TLSOptions {
+            let hasIdentity = tool.parsed[flags.tls.certificateFile] != nil
+            return TLSOptions(
+                caFile: tool.parsed[flags.tls.caFile] ?? variable("CACERT"),
+                certificateFile: hasIdentity ? tool.parsed[flags.tls.certificateFile] : variable("CLIENT_CERT"),
+                keyFile: hasIdentity ? tool.parsed[flags.tls.keyFile] : variable("CLIENT_KEY"))
+        }
+
+        /// Every agent sends its callers' requests to these URLs.
+        private func endpoints() throws(ConcordError) -> [ConcordEndpoint] {
+            let all = (tool.parsed[flags.urls] ?? []).compactMap {
+                ConcordEndpoint(setting: $0, usesTLS: tls != TLSOptions())
+            }
+            func isLocal(_ endpoint: ConcordEndpoint) -> Bool {
+                endpoint.host == "localhost" || ProbeAllowList.isLoopback(endpoint.host)
+            }
+            guard
+                !all.contains(where: {
+                    !$0.pathPrefix.isEmpty || isLocal($0) && !tool.parsed.endpoints.allSatisfy(isLocal)
+                })
+            else {
+                throw ConcordError(
+                    .invalidArgument,
+                    detail:
+                        "agents pass requests on to --\(flags.urls.declaration.name), so it must name Consul's servers as every machine "
+                        + "reaches them, and without a path")
+            }
+            return all
+        }
+
+        private func token() throws(ConcordError) -> String? {
+            guard let file = tool.parsed[flags.tokenFile] ?? variable("HTTP_TOKEN_FILE") else {
+                return variable("HTTP_TOKEN")
+            }
+            let words = try tool.credentialLines(inFile: file).flatMap { $0.split { $0 <= 0x20 } }
+            guard words.count == 1 else {
+                throw ConcordError(.invalidArgument, detail: "\(file) must hold one token of Consul and nothing else")
+            }
+            return String(decoding: words[0], as: UTF8.self)
+        }
+
+        private func variable(_ name: String) -> String? {
+            tool.environment["CONSUL_" + name].flatMap { $0.isEmpty ? nil : $0 }
+        }
+    }
+#endif

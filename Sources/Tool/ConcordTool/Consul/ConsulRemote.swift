@@ -1,0 +1,103 @@
+#if SocketTransport
+    import ConcordAPI
+    import ConcordClient
+    import ConcordCopy
+
+    /// Reaches Consul, or a cluster's side of Consul's API through its client port. After a failure it turns to the next
+    /// server. Its calls block.
+    final class ConsulRemote: RemoteConsul {
+        private typealias Answer = Result<TransportReply, TransportFailure>
+
+        /// The wait for one server. A mirror's check must be renewed at the next one before it expires.
+        private static let patience = Duration.seconds(8)
+
+        let isConcord: Bool
+        private let endpoints: [ConcordEndpoint]
+        private let transport: any ConcordTransport
+        private let token: String?
+        private var turn = 0
+
+        /// - Parameter token: Consul's. Concord's transport adds its own.
+        init(isConcord: Bool, endpoints: [ConcordEndpoint], transport: any ConcordTransport, token: String?) {
+            self.isConcord = isConcord
+            self.endpoints = endpoints
+            self.transport = transport
+            self.token = token
+        }
+
+        var name: String { isConcord ? "Concord" : "Consul" }
+
+        func send(_ requests: [ConsulRequest]) throws(CopyFailure) -> [ConsulResponse] {
+            guard !requests.isEmpty else { return [] }
+            let endpoint = endpoints[turn % endpoints.count]
+            return try exchange(requests.map(prepared), with: endpoint).map { answer throws(CopyFailure) in
+                let reason: String
+                switch answer {
+                case .success(let reply):
+                    let index = reply.header("X-Consul-Index").flatMap { UInt64($0) } ?? 0
+                    let response = ConsulResponse(status: reply.status, index: index, body: reply.body)
+                    guard
+                        reply.status > 500 && reply.status != 507 || reply.status == 429
+                            || reply.status == 500 && Self.isOutage(response)
+                    else { return response }
+                    reason = response.complaint
+                case .failure(let failure): reason = failure.reason
+                }
+                turn += 1
+                throw .unavailable("\(name) does not answer: \(endpoint): \(reason)")
+            }
+        }
+
+        /// Both sides also answer 500 to a request that they refuse.
+        private static func isOutage(_ response: ConsulResponse) -> Bool {
+            ["leader", "timed out", "rpc error", "No known Consul servers"].contains { response.complaint.contains($0) }
+                && !response.complaint.contains("rpc error making call: failed inserting")
+        }
+
+        private func prepared(_ request: ConsulRequest) -> TransportRequest {
+            let isBridged = isConcord && !request.isNative
+            var headers =
+                isBridged ? [(name: MoveDocument.headerName, value: MoveDocument.text(ofRun: request.run))] : []
+            if let token = request.token ?? token { headers.append(("X-Consul-Token", token)) }
+            var target = (isBridged ? MachineHeader.consulPrefix : "") + "/v1/" + request.target
+            // By default, a leader of Consul that has just been deposed still answers.
+            if !isConcord, request.method == "GET" || request.target == "txn" {
+                target += (target.contains("?") ? "&" : "?") + "consistent"
+            }
+            return TransportRequest(method: request.method, target: target, headers: headers, body: request.body)
+        }
+
+        /// Sends nothing more after a failure, and returns only that.
+        private func exchange(_ requests: [TransportRequest], with endpoint: ConcordEndpoint) -> [Answer] {
+            Blocking.wait { [transport] in
+                await withTaskGroup(of: (Int, Answer).self) { group in
+                    var (answers, startedCount, failure) = (
+                        [Answer?](repeating: nil, count: requests.count), 0, Answer?.none
+                    )
+                    func startNext() {
+                        guard startedCount < requests.count, failure == nil else { return }
+                        group.addTask { [index = startedCount] in
+                            do throws(TransportFailure) {
+                                return (
+                                    index,
+                                    .success(
+                                        try await transport.send(requests[index], to: endpoint, timeout: Self.patience))
+                                )
+                            } catch {
+                                return (index, .failure(error))
+                            }
+                        }
+                        startedCount += 1
+                    }
+                    for _ in 0..<CopyLimits.consulRequestsAtOnce { startNext() }
+                    while let (index, answer) = await group.next() {
+                        answers[index] = answer
+                        if case .failure = answer { failure = answer }
+                        startNext()
+                    }
+                    return failure.map { [$0] } ?? answers.compactMap(\.self)
+                }
+            }
+        }
+    }
+#endif

@@ -1,0 +1,83 @@
+#if SocketTransport
+    import ConcordCommandLine
+    import ConcordCopy
+    import ConcordModel
+
+    /// How a copy has ended, and what the operator must be told of its source.
+    struct CopyEnd {
+        /// What `--json` adds to the counts of every move.
+        struct Facts: Encodable {
+            let isSourceClosed: Bool
+            let waitedMilliseconds: UInt64
+            let pauseMilliseconds: UInt64
+            let lateWrites: [String]?
+            let holders: [String]
+
+            private enum CodingKeys: String, CodingKey {
+                case holders
+                case isSourceClosed = "source_closed"
+                case waitedMilliseconds = "waited_ms"
+                case pauseMilliseconds = "pause_ms"
+                case lateWrites = "late_writes"
+            }
+        }
+
+        private struct Output<Counts: Encodable>: Encodable {
+            let counts: Counts
+            let facts: Facts?
+
+            func encode(to encoder: any Encoder) throws {
+                try counts.encode(to: encoder)
+                try facts?.encode(to: encoder)
+            }
+        }
+
+        let progress: CopyProgress
+        let sourceName: String
+        let terms: CopyRun.Terms
+        /// `nil` if the copy was left open.
+        var aftermath: CopyAftermath?
+        /// From the end of the wait to the handover.
+        var pauseMilliseconds: UInt64 = 0
+        /// Why the source could not be sealed or looked at afterwards.
+        var failure: String?
+
+        /// Prints the result.
+        /// - Parameter skips: whether something has not come along.
+        func report(_ counts: some Encodable, summary: String, skips: Bool = false, by tool: Tool) -> ExitCode {
+            let late = aftermath?.lateWrites?.map(terms.name)
+            let facts = aftermath.map {
+                Facts(
+                    isSourceClosed: progress.closure?.isClosed == true, waitedMilliseconds: progress.waitedMilliseconds,
+                    pauseMilliseconds: pauseMilliseconds, lateWrites: late, holders: $0.holders.map(\.text))
+            }
+            tool.console.print(tool.isJSON ? ToolJSON.text(of: Output(counts: counts, facts: facts)) : summary)
+            var faults = (aftermath?.holders ?? []).map {
+                "a lock may have two holders, since in \(sourceName) \($0.text)"
+            }
+            if let late { faults.append(CopyEnd.complaint(aboutLate: late, at: sourceName)) }
+            if let failure {
+                faults.append("the keys have moved, but \(sourceName) could not be looked at afterwards: \(failure)")
+            }
+            for fault in faults { _ = tool.fail(Tool.sanitized(fault), code: .partial) }
+            return faults.isEmpty && !skips ? .success : .partial
+        }
+
+        /// Prints the result of a command whose move had finished before.
+        static func report(late: [String]?, at source: String, after move: Move, by tool: Tool) -> ExitCode {
+            let text =
+                "This move has finished before" + (late == nil ? ", and nothing has written to \(source) since." : ".")
+            tool.console.print(tool.isJSON ? ToolJSON.text(of: ["late_writes": late]) : text)
+            tool.console.writeError(
+                "To copy these keys anew, run 'concord moves end \(String(move.id, radix: 16))' first.\n")
+            return late.map { tool.fail(Tool.sanitized(complaint(aboutLate: $0, at: source)), code: .partial) }
+                ?? .success
+        }
+
+        private static func complaint(aboutLate names: [String], at source: String) -> String {
+            let rest = names.count > 100 ? " and \(names.count - 100) more" : ""
+            return "a program has written to \(source) after the move, which is not copied"
+                + (names.isEmpty ? "" : ": " + names.prefix(100).joined(separator: ", ") + rest)
+        }
+    }
+#endif

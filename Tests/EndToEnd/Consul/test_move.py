@@ -1,0 +1,286 @@
+"""Moves from a secured Consul to a secured Concord and back, as the guide says, and with mistakes.
+
+It needs micromamba and root.
+"""
+import base64
+import json
+import shutil
+import signal
+import subprocess
+import time
+from collections.abc import Sequence
+
+from estate import MANAGEMENT, READ_CATALOG, Estate, Machine
+from follower import Follower
+from launcher import ENVIRONMENT, PROGRAMS, check, equal, until
+from packages import needs
+from servers import API, consul_program, fetch
+from standbys import Vault
+from traffic import PROXY_PORT, DNSLookups, HTTPLookups, ProxiedRequests, Repeated, VaultWrites
+
+VAULT_RULES = ('key_prefix "vault/" { policy = "write" } service "vault" { policy = "write" } '
+               'session_prefix "" { policy = "write" } agent_prefix "" { policy = "read" } ' + READ_CATALOG)
+MIRROR_TTL_SECONDS = 20
+
+
+def say(follower: Follower, word: str) -> None:
+    assert follower.stdin
+    follower.stdin.write(f"{word}\n".encode())
+    follower.stdin.flush()
+
+
+def ends(follower: Follower, code: int) -> None:
+    check(follower.wait(120) == code, f"the copy has exited with {follower.returncode}: {follower.err}")
+
+
+def once(estate: Estate, command: str, *flags: str, code: int, token: str = MANAGEMENT) -> str:
+    """Runs a copy that does not follow, and returns all that it says."""
+    result = subprocess.run([PROGRAMS / "concord", *estate.words(command), *flags], capture_output=True, text=True,
+                            env=ENVIRONMENT | estate.variables() | {"CONSUL_HTTP_TOKEN": token}, check=False)
+    check(result.returncode == code, f"{command} has exited with {result.returncode}: {result.stderr}")
+    return result.stdout + result.stderr
+
+
+def expect(askers: Sequence[Machine], service: str, addresses: Sequence[str], seconds: float = 30) -> None:
+    def answers() -> dict[str, list[str]]:
+        return {asker.name: asker.passing(service) for asker in askers}
+
+    until(lambda: all(answer == sorted(addresses) for answer in answers().values()),
+          lambda: f"{service} has {addresses}, not {answers()}", seconds)
+
+
+def start(count: int, servers: int = 1) -> tuple[Estate, list[Machine]]:
+    estate = Estate(servers)
+    machines = [estate.add_machine(f"m{number}") for number in range(count)]
+    expect(machines, "web", [machine.host for machine in machines])
+    return estate, machines
+
+
+def machines_there_and_back() -> None:
+    """Five machines move one at a time, while HAProxy sends requests by DNS and Vault serves."""
+    def active() -> Vault:
+        return until(lambda: next((vault for vault in vaults if vault.is_active()), None), "Vault is active", 90)
+
+    def vault_token() -> str:
+        return str(active().call("/v1/auth/token/create", {"policies": ["default"]})["auth"]["client_token"])
+
+    def is_valid(token: str) -> bool:
+        return active().ask("GET", "/v1/auth/token/lookup-self", token=token)[0] == 200
+
+    def serves_again() -> None:
+        count = len(writes.stored)
+        until(lambda: len(writes.stored) > count + 5, "Vault serves", 90)
+        until(lambda: all(len(machine.passing("vault")) == 2 for machine in machines), "both Vaults are listed", 90)
+
+    estate = Estate()
+    consul = {"address": API, "token": estate.token("vault", VAULT_RULES)}
+    vaults = Vault.pair(Vault.install(), {"storage": {"consul": consul}, "service_registration": {"consul": consul}})
+    machines = [estate.add_machine(vault.name, (vault.host, vault.wrapper)) for vault in vaults]
+    machines += [estate.add_machine(name) for name in ("third", "fourth", "fifth")]
+    addresses = [machine.host for machine in machines]
+    expect(machines, "web", addresses)
+    for vault in vaults:
+        vault.start()
+    kept, revoked = vault_token(), vault_token()
+    dismissed = estate.token("dismissed", 'key_prefix "app/" { policy = "read" }')
+    estate.call("PUT", "kv/app/setting", "old")
+    ProxiedRequests.launch_proxy(machines[2])
+    until(lambda: fetch(PROXY_PORT, "/", host=machines[2].host)[0] == 200, "HAProxy has backends")
+    proxied, writes = ProxiedRequests(machines[2]), VaultWrites(vaults)
+    expect(machines, "vault", addresses[:2])
+    lookups: list[Repeated] = [DNSLookups(machine, addresses) for machine in machines]
+    lookups += [HTTPLookups(machine, "web", addresses) for machine in machines]
+    lookups += [HTTPLookups(machine, "vault", addresses[:2]) for machine in machines[3:]]
+
+    importer = estate.follow("import-consul")
+    for machine in machines:
+        machine.to_concord(importer)
+        serves_again()
+        equal(machine.call("GET", "kv/app/setting?raw", token=dismissed), "old", "a key during the move")
+    say(importer, "finish")
+    importer.says("holds 'vault/core/lock'")
+    say(importer, "force")
+    ends(importer, 0)
+    serves_again()
+    check(is_valid(kept) and is_valid(revoked), "Vault has lost its tokens")
+    active().call("/v1/auth/token/revoke", {"token": revoked})
+    caller = estate.members[0].call("GET", "/v1/auth/whoami", headers={"Authorization": f"Bearer {dismissed}"})
+    estate.admin("token", "revoke", caller["id"])
+    machines[0].call("PUT", "kv/app/setting", "new", estate.app_token)
+    equal(estate.call("GET", "kv/app/setting?raw"), "old", "the key that Consul has kept")
+
+    exporter = estate.follow("export-consul")
+    say(exporter, "force")
+    exporter.says("Bridging the catalogs")
+    for machine in machines:
+        serves_again()
+        machine.to_consul(exporter)
+    ends(exporter, 0)
+    serves_again()
+    for repeated in [*lookups, proxied, writes]:
+        repeated.end()
+        print(f"  {repeated.name}: {repeated.answers} answers, at most {repeated.longest_gap:.1f} s apart")
+    wrong = [text for repeated in [*lookups, proxied] for text in repeated.wrong]
+    check(not wrong, f"{len(wrong)} answers are wrong: {wrong[:20]}\n{importer.err}\n{exporter.err}")
+    equal(proxied.backends, {machine.name for machine in machines}, "the backends of HAProxy")
+    equal(writes.stored - active().numbers(), set(), "the writes that Vault has lost")
+    check(is_valid(kept) and not is_valid(revoked), "Vault's tokens are not as Concord has left them")
+    equal(machines[4].call("GET", "kv/app/setting?raw", token=estate.app_token), "new", "a key after the way back")
+    equal(estate.ask("GET", "kv/app/setting", token=dismissed)[0], 403, "the status for a revoked token")
+    entries = estate.call("GET", "catalog/service/web")
+    equal(sorted(entry["Node"] for entry in entries), sorted(machine.name for machine in machines), "Consul's catalog")
+
+
+def catalogs() -> None:
+    """Health, maintenance and external services cross the bridge, and a dead bridge leaves nothing listed."""
+    estate, (old, new, resting) = start(3)
+    external = {"Node": "far", "Address": "10.9.0.1", "Service": {"Service": "db", "Port": 5432}}
+    estate.call("PUT", "catalog/register", external)
+    resting.call("PUT", "agent/service/maintenance/web?enable=true&reason=disk")
+    importer = estate.follow("import-consul")
+    for machine in (new, resting):
+        machine.to_concord(importer)
+    both = [old, new]
+    expect(both, "web", [old.host, new.host])
+    expect(both, "db", ["10.9.0.1"])
+    for sick, sound in (both, both[::-1]):
+        sick.web.kill()
+        expect(both, "web", [sound.host])
+        sick.start_web()
+        expect(both, "web", [old.host, new.host])
+    estate.call("PUT", "catalog/deregister", {"Node": "far"})
+    estate.call("PUT", "catalog/register", external | {"Node": "near", "Address": "10.9.0.2"})
+    expect(both, "db", ["10.9.0.2"])
+
+    importer.kill()
+    for machine in both:
+        expect([machine], "web", [machine.host], MIRROR_TTL_SECONDS + 5)
+    new.call("PUT", "kv/app/passed", "on", estate.app_token)
+    equal(estate.call("GET", "kv/app/passed?raw"), "on", "a key that was written while the bridge was dead")
+    importer = estate.follow("import-consul")
+    expect(both, "web", [old.host, new.host])
+    old.to_concord(importer)
+    say(importer, "force")
+    ends(importer, 0)
+    expect(both, "web", [old.host, new.host])
+    expect(both, "db", ["10.9.0.2"])
+    new.call("PUT", "catalog/deregister", {"Node": "near"})
+    new.call("PUT", "catalog/register", external)
+    once(estate, "export-consul", "--force", code=0)
+    equal([entry["Node"] for entry in estate.call("GET", "catalog/service/db")], ["far"], "the external services")
+
+
+def forgotten() -> None:
+    """A machine, its lock and its writes are forgotten, the importer is killed, and Consul's leader dies."""
+    estate, (old, new) = start(2, servers=3)
+    token = estate.app_token
+    check("global-management" in once(estate, "import-consul", code=1, token=token), "a weak token is not named")
+    session = old.call("PUT", "session/create", {"Name": "nightly", "LockDelay": "5s"}, token)["ID"]
+    check(old.call("PUT", f"kv/app/lock?acquire={session}", "old", token), "the lock was not free")
+    old.call("PUT", "kv/app/gone", "soon", token)
+    importer = estate.follow("import-consul")
+    new.to_concord(importer)
+    rival = new.call("PUT", "session/create", {"Name": "rival"}, token)["ID"]
+    check(not new.call("PUT", f"kv/app/lock?acquire={rival}", "new", token), "the lock has two holders")
+    new.call("PUT", f"session/destroy/{rival}", token=token)
+    check("move_under_way" in estate.admin("doctor", "--json"), "the doctor does not show the move")
+
+    importer.kill()
+    old.call("DELETE", "kv/app/gone", token=token)
+    head = estate.call("GET", "status/leader").split(":")[0]
+    next(server for server in estate.servers if server.host == head).consul.kill()
+    until(lambda: new.ask("PUT", "kv/app/after", "death", token)[0] == 200, "a write after the leader's death")
+    importer = estate.follow("import-consul")
+    say(importer, "finish")
+    for text in ("the session 'nightly' on m0 holds 'app/lock'", "the machine m0 still runs Consul's agent"):
+        importer.says(text)
+    time.sleep(20)
+    check(importer.is_running(), "the import has gone on past a holder")
+    say(importer, "force")
+    ends(importer, 3)
+    check("Consul is not closed" in importer.err, importer.err)
+    equal(estate.call("GET", "session/list"), [], "Consul's sessions")
+    rival = new.call("PUT", "session/create", {"Name": "rival"}, token)["ID"]
+    check(not new.call("PUT", f"kv/app/lock?acquire={rival}", "new", token), "the lock had no delay")
+    until(lambda: new.call("PUT", f"kv/app/lock?acquire={rival}", "new", token), "the lock's delay ends")
+    equal(new.call("GET", "kv/app/?keys", token=token), ["app/after", "app/lock"], "the keys")
+    old.call("PUT", "kv/app/late", "lost", token)
+    check("app/late" in once(estate, "import-consul", code=3), "a late write is not named")
+    check("app/lock" in estate.admin("history", "consul:app/lock"), "the key has no history")
+
+
+def wiped() -> None:
+    """The source loses its data during the import."""
+    estate, _ = start(0)
+    estate.call("PUT", "kv/app/precious", "1")
+    importer = estate.follow("import-consul")
+    estate.servers[0].consul.kill()
+    shutil.rmtree("s0.consul")
+    estate.start_consul()
+    ends(importer, 1)
+    once(estate, "import-consul", "--force", code=1)
+    estate.admin("moves", "end", json.loads(estate.admin("moves", "list", "--json"))["moves"][0]["name"])
+    check("app/precious" in estate.admin("history", "consul:app/precious"), "the copy is gone")
+
+
+def strays_on_the_way_back() -> None:
+    """A program writes to Consul before the keys are back, and another to Concord afterwards."""
+    estate, (machine,) = start(1)
+    estate.call("PUT", "kv/app/one", "1")
+    importer = estate.follow("import-consul")
+    machine.to_concord(importer)
+    say(importer, "force")
+    ends(importer, 0)
+    machine.call("PUT", "kv/app/two", "2", estate.app_token)
+    machine.call("DELETE", "kv/app/one", token=estate.app_token)
+    estate.call("PUT", "kv/app/before", "stray")
+    check("app/before" in once(estate, "export-consul", "--force", code=1), "an earlier write is not named")
+    exporter = estate.follow("export-consul", "--overwrite")
+    estate.call("PUT", "kv/app/during", "stray")
+    ends(exporter, 1)
+    check("app/during" in exporter.err, exporter.err)
+    equal(estate.call("GET", "kv/app/during?raw"), "stray", "the stray write")
+    once(estate, "export-consul", "--overwrite", "--force", code=0)
+    machine.call("PUT", "kv/app/three", "3", estate.app_token)
+    equal(estate.call("GET", "kv/app/?keys"), ["app/three", "app/two"], "Consul's keys")
+
+
+def large(keys: int = 100_000) -> None:
+    """A writer behind a converted agent never stops, and pauses for at most 3 s in either direction."""
+    class Writer(Repeated):
+        def attempt(self) -> bool:
+            return machine.ask("PUT", f"kv/app/written/{self.answers}", "x", estate.app_token)[0] == 200
+
+    estate, (machine,) = start(1)
+    value = base64.b64encode(bytes(100)).decode()
+    for first in range(0, keys, 64):
+        estate.call("PUT", "txn", [{"KV": {"Verb": "set", "Key": f"app/many/{number}", "Value": value}}
+                                   for number in range(first, min(first + 64, keys))])
+    for command in ("import-consul", "export-consul"):
+        began = time.monotonic()
+        follower = estate.follow(command)
+        copied = time.monotonic() - began
+        if command == "import-consul":
+            machine.to_concord(follower)
+        writer = Writer("writer")
+        time.sleep(3)
+        say(follower, "force")
+        until(lambda: follower.out, lambda: f"the keys switch: {follower.err}", 120)  # noqa: B023
+        time.sleep(2)
+        writer.end()
+        follower.send_signal(signal.SIGINT)
+        print(f"  {command}: equal after {copied:.1f} s, and the writer paused for {writer.longest_gap:.2f} s")
+        check(writer.longest_gap <= 3, "the pause is too long")
+        equal(len(machine.call("GET", "kv/app/written/?keys")), writer.answers, "the writer's keys")
+        equal(len(machine.call("GET", "kv/app/many/?keys")), keys, "the other keys")
+        machine.call("DELETE", "kv/app/written/?recurse")
+
+
+CASES = [machines_there_and_back, catalogs, forgotten, wiped, strays_on_the_way_back, large]
+
+
+def install(case: str) -> None:
+    consul_program()
+    if case == machines_there_and_back.__name__:
+        needs("haproxy")
+        Vault.install()

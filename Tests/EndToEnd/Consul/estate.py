@@ -63,6 +63,10 @@ class Host:
             "disable_update_check": True, "disable_host_node_id": True, "retry_interval": "1s", **self.settings}))
         words = [consul_program(), "agent", f"-config-file={self.name}.json", f"-config-dir={self.folder}"]
         self.consul = Process(f"consul-{self.name}", [*self.wrapper, *words])
+        until(lambda: "agent running" in self.consul.out or not self.consul.is_running(), f"{self.name} starts")
+        # Consul 1.7.3 sometimes uses its list of servers before it has made it.
+        if "router.(*Manager).checkServers(0x0" in self.consul.err:
+            self.launch_consul()
 
     def ask(self, method: str, route: str, body: object = None, token: str | None = MANAGEMENT) -> tuple[int, str]:
         return self.inside(lambda: request(LOOPBACK, method, route, body, token))

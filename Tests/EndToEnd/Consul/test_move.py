@@ -206,13 +206,13 @@ def forgotten() -> None:
     equal(new.call("GET", "kv/app/?keys", token=token), ["app/after", "app/lock"], "the keys")
     old.call("PUT", "kv/app/late", "lost", token)
     check("app/late" in once(estate, "import-consul", code=3), "a late write is not named")
-    check("app/lock" in estate.admin("history", "consul:app/lock"), "the key has no history")
+    check("new" in estate.admin("history", "consul:app/lock"), "the key has no history")
 
 
 def wiped() -> None:
     """The source loses its data during the import."""
     estate, _ = start(0)
-    estate.call("PUT", "kv/app/precious", "1")
+    estate.call("PUT", "kv/app/precious", "dear")
     importer = estate.follow("import-consul")
     estate.servers[0].consul.kill()
     shutil.rmtree("s0.consul")
@@ -220,7 +220,7 @@ def wiped() -> None:
     ends(importer, 1)
     once(estate, "import-consul", "--force", code=1)
     estate.admin("moves", "end", json.loads(estate.admin("moves", "list", "--json"))["moves"][0]["name"])
-    check("app/precious" in estate.admin("history", "consul:app/precious"), "the copy is gone")
+    check("dear" in estate.admin("history", "consul:app/precious"), "the copy is gone")
 
 
 def strays_on_the_way_back() -> None:

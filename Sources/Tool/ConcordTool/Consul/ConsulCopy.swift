@@ -21,7 +21,8 @@
 
         func run() throws(ConcordError) -> ExitCode {
             let (consul, cluster) = (try remoteConsul(), remoteCluster())
-            let run = try CopyRun(tool, sourceName: isImport ? consul.name : cluster.name, terms: .consulKeys)
+            var run = try CopyRun(tool, sourceName: isImport ? consul.name : cluster.name, terms: .consulKeys)
+            if isImport { run.preparation = "Change the machines' agents" }
             let claim = ClusterMoves(tool).claim(
                 isImport ? .inward : .outward, of: KeyPrefix.spaces.filter { $0.scope == .consul },
                 peers: try endpoints().map(\.description))

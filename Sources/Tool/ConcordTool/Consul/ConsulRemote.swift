@@ -2,6 +2,7 @@
     import ConcordAPI
     import ConcordClient
     import ConcordCopy
+    import Synchronization
 
     /// Reaches Consul, or a cluster's side of Consul's API through its client port. After a failure it turns to the next
     /// server. Its calls block.
@@ -70,32 +71,54 @@
         /// Sends nothing more after a failure, and returns only that.
         private func exchange(_ requests: [TransportRequest], with endpoint: ConcordEndpoint) -> [Answer] {
             Blocking.wait { [transport] in
-                await withTaskGroup(of: (Int, Answer).self) { group in
-                    var (answers, startedCount, failure) = (
-                        [Answer?](repeating: nil, count: requests.count), 0, Answer?.none
-                    )
-                    func startNext() {
-                        guard startedCount < requests.count, failure == nil else { return }
-                        group.addTask { [index = startedCount] in
-                            do throws(TransportFailure) {
-                                return (
-                                    index,
-                                    .success(
-                                        try await transport.send(requests[index], to: endpoint, timeout: Self.patience))
-                                )
-                            } catch {
-                                return (index, .failure(error))
-                            }
-                        }
-                        startedCount += 1
+                let exchange = Exchange(requests: requests, endpoint: endpoint, transport: transport)
+                await withDiscardingTaskGroup { group in
+                    for _ in requests.prefix(CopyLimits.consulRequestsAtOnce) {
+                        group.addTask { await exchange.work() }
                     }
-                    for _ in 0..<CopyLimits.consulRequestsAtOnce { startNext() }
-                    while let (index, answer) = await group.next() {
-                        answers[index] = answer
-                        if case .failure = answer { failure = answer }
-                        startNext()
+                }
+                return exchange.answers
+            }
+        }
+
+        /// Requests that several tasks work off.
+        private final class Exchange: Sendable {
+            private struct State {
+                var answers: [Answer?] = []
+                var failure: TransportFailure?
+            }
+
+            private let requests: [TransportRequest]
+            private let endpoint: ConcordEndpoint
+            private let transport: any ConcordTransport
+            private let state = Mutex(State())
+
+            init(requests: [TransportRequest], endpoint: ConcordEndpoint, transport: any ConcordTransport) {
+                self.requests = requests
+                self.endpoint = endpoint
+                self.transport = transport
+            }
+
+            var answers: [Answer] {
+                state.withLock { $0.failure.map { [.failure($0)] } ?? $0.answers.compactMap(\.self) }
+            }
+
+            func work() async {
+                while let index = takeNext() {
+                    do {
+                        let reply = try await transport.send(requests[index], to: endpoint, timeout: patience)
+                        state.withLock { $0.answers[index] = .success(reply) }
+                    } catch {
+                        state.withLock { $0.failure = error }
                     }
-                    return failure.map { [$0] } ?? answers.compactMap(\.self)
+                }
+            }
+
+            private func takeNext() -> Int? {
+                state.withLock { state in
+                    guard state.failure == nil, state.answers.count < requests.count else { return nil }
+                    state.answers.append(nil)
+                    return state.answers.count - 1
                 }
             }
         }

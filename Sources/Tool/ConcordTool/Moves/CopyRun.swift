@@ -35,6 +35,8 @@
         /// Reading the source's changes succeeds between the failures of a target, so one step is no recovery.
         private static let stepsOfRecovery = 3
 
+        /// What the operator does before giving the word.
+        var preparation = "Stop the writers"
         private let tool: Tool
         private let sourceName: String
         private let terms: Terms
@@ -161,7 +163,7 @@
                 say(
                     "All \(progress.entries) \(terms.entries) are equal"
                         + (progress.skipped > 0 ? ", but \(progress.skipped) more are skipped." : ".")
-                        + (goal == .follow ? " Stop the writers, and \(word.advice)." : ""))
+                        + (goal == .follow ? " \(preparation), and \(word.advice)." : ""))
             }
             let isNews = progress.stage == .comparing && report.stage == .copying
             report.stage = progress.stage

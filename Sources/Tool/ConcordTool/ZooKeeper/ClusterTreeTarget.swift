@@ -58,6 +58,8 @@
                 throw .unavailable("the nodes in Concord have just changed")
             }
             claim.note.hasOverwritten = overwrites || hasAdoptedNodes
+            try cluster.call { [top = tree.top] client throws(ConcordError) in try await client.createAncestors(of: top)
+            }
         }
 
         /// Returns the children of the root that are not the copy's, and refuses nodes that are in its way.

@@ -145,7 +145,9 @@
                 case .node(let node) where node.isEphemeral:
                     if !visit.isSecond { report.addEphemeral(visit.key, owner: node.stamp.owner) }
                 case .node(let node):
-                    if visit.key == top, !visit.isSecond { try await createAncestors() }
+                    if visit.key == top, !visit.isSecond, !tool.parsed[ToolDeclaration.dryRun] {
+                        try await tool.client.createAncestors(of: destination)
+                    }
                     enqueue(node, visit)
                 }
                 if isFull(firstWrites) || isFull(secondWrites) {
@@ -200,16 +202,6 @@
             batch.writes.count >= limits.batchNodesMax || batch.bytes >= ImportLimits.batchBytesMax
         }
 
-        private func createAncestors() async throws(ConcordError) {
-            guard let parent = destination.parent, !parent.isRoot, !tool.parsed[ToolDeclaration.dryRun] else { return }
-            do throws(ConcordError) {
-                try await tool.client.put(parent.text, nil, if: .absent, createsParents: true)
-            } catch {
-                // A token may have rights only from the top down. If the parent is missing, the import will say so.
-                guard error.code == .alreadyExists || error.status == 403 else { throw error }
-            }
-        }
-
         private mutating func flush(includingSecondWrites: Bool) async throws(ConcordError) {
             let first = firstWrites.writes
             firstWrites = Batch()
@@ -249,6 +241,18 @@
                     if head.hasChildren, !areSecond { refusedParents.insert(head.key) }
                     rest = rest.dropFirst()
                 }
+            }
+        }
+    }
+
+    extension ConcordClient {
+        func createAncestors(of top: Key) async throws(ConcordError) {
+            guard let parent = top.parent, !parent.isRoot else { return }
+            do throws(ConcordError) {
+                try await put(parent.text, nil, if: .absent, createsParents: true)
+            } catch {
+                // A token may have rights only from the top down. If the parent is missing, the import will say so.
+                guard error.code == .alreadyExists || error.status == 403 else { throw error }
             }
         }
     }

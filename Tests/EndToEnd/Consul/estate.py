@@ -200,4 +200,6 @@ class Machine(Host):
         self.launch_concord("--consul-listen", "off", "--dns-listen", "off")
         exporter.says(f"{self.name} has both agents. You can stop Concord's.")
         self.concord.signal(signal.SIGUSR1)
+        until(lambda: "machine_departed" in self.concord.err, f"{self.name} leaves Concord")
+        self.concord.signal(signal.SIGTERM)
         self.concord.wait()

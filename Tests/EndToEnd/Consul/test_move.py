@@ -219,7 +219,7 @@ def wiped() -> None:
     estate.start_consul()
     ends(importer, 1)
     once(estate, "import-consul", "--force", code=1)
-    estate.admin("moves", "end", json.loads(estate.admin("moves", "list", "--json"))["moves"][0]["name"])
+    estate.admin("moves", "end", json.loads(estate.admin("moves", "list", "--json"))["moves"][0]["id"])
     check("dear" in estate.admin("history", "consul:app/precious"), "the copy is gone")
 
 

@@ -32,7 +32,7 @@ class Repeated(threading.Thread, abc.ABC):
 
     def run(self) -> None:
         last = time.monotonic()
-        while not self.is_over:
+        while not self.is_over and threading.main_thread().is_alive():
             was_answered = self.attempt()
             self.longest_gap = max(self.longest_gap, time.monotonic() - last)
             if was_answered:

@@ -264,7 +264,7 @@ def moved(server: Server) -> None:
         before, began = objects(), time.monotonic()
         plane.kill()
         copy.finish()
-        print(f"        the pause took {time.monotonic() - began:.1f} s")
+        print(f"        the pause took {time.monotonic() - began:.1f} s, with a wait of {copy.report['waited_ms']} ms")
         found = target[0].call("POST", "/v3/kv/range", {"key": encoded(f"/registry/events/default/{event}")})
         check("lease" in found["kvs"][0], "the last event has lost its lease")
         for member in plane.members:

@@ -14,36 +14,31 @@ import time
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any
 
 from clusters import ETCD_PROGRAMS, Concord, Etcd, encoded, install_etcd, prepare_way_back
-from follower import Follower
-from launcher import LOOPBACK, PROGRAMS, Member, Process, check, cluster, concord, form, free_port, until, urls
+from follower import PAUSE_SECONDS_MAX, Follower
+from launcher import LOOPBACK, PROGRAMS, Member, Process, attempt, check, concord, form, free_port, until, urls
+from moving import (
+    SECURED,
+    Entry,
+    call,
+    certificate,
+    check_equal,
+    contents,
+    enable_users,
+    entries,
+    etcdctl,
+    following,
+    has,
+    log_in,
+    put,
+    revision,
+    secured_cluster,
+    secured_etcd,
+)
 
 # The part `large` moves this many keys of 1 KiB.
 LARGE = int(os.environ.get("MOVED_KEYS") or 100_000)
-PAUSE_SECONDS_MAX = 3
-SECURED = ["--ca-file", "pki/ca.crt", "--token-file", "admin.token"]
-Entry = dict[str, str]
-
-
-def call(member: Member, route: str, **fields: object) -> Any:
-    # etcd takes its token without a scheme.
-    headers = {"Authorization": member.token} if member.token else None
-    return member.call("POST", f"/v3/{route}", json.dumps(fields), headers)
-
-
-def revision(member: Member) -> int:
-    return int(call(member, "kv/range", key=encoded("a"))["header"]["revision"])
-
-
-def put(member: Member, key: str, value: str = "", seconds: int = 0) -> None:
-    lease = call(member, "lease/grant", TTL=seconds)["ID"] if seconds else 0
-    call(member, "kv/put", key=encoded(key), value=encoded(value), lease=lease)
-
-
-def has(member: Member, key: str) -> bool:
-    return "kvs" in call(member, "kv/range", key=encoded(key))
 
 
 def fill(member: Member, count: int, prefix: str = "/data/") -> None:
@@ -57,29 +52,6 @@ def fill(member: Member, count: int, prefix: str = "/data/") -> None:
     put(member, f"{prefix}large", "x" * 1_400_000)
     put(member, f"{prefix}\0é", seconds=3600)
     call(member, "lease/grant", TTL=3599)
-
-
-def entries(member: Member, at: int) -> Iterator[Entry]:
-    key = b"\0"
-    while True:
-        page = call(member, "kv/range", key=base64.b64encode(key).decode(), range_end="AA==", limit=5000, revision=at)
-        yield from page.get("kvs", [])
-        if not page.get("more"):
-            return
-        key = base64.b64decode(page["kvs"][-1]["key"]) + b"\0"
-
-
-def contents(found: Iterator[Entry]) -> Iterator[Entry]:
-    return ({name: entry.get(name, "") for name in ("key", "value", "lease")} for entry in found)
-
-
-def check_equal(wanted: Iterator[Entry], held: Iterator[Entry]) -> None:
-    count = 0
-    for theirs, ours in itertools.zip_longest(wanted, held):
-        check(theirs == ours, f"the source has {str(theirs)[:200]}, and the target {str(ours)[:200]}")
-        count += 1
-    check(count, "there are no keys")
-    print(f"    {count} keys are equal")
 
 
 def long_leases(member: Member) -> dict[str, int]:
@@ -114,47 +86,6 @@ def writer(member: Member, prefix: str = "/data/") -> Iterator[None]:
         thread.join()
 
 
-def secured_cluster() -> list[Concord]:
-    members = form([Concord(name).with_certificate() for name in "abc"])
-    token = members[0].require_tokens().token
-    for member in members:
-        member.token = token
-    return members
-
-
-def secured_etcd() -> tuple[Etcd, str]:
-    """Returns an etcd with users, and its URL that demands a client certificate. The test itself uses another."""
-    concord("tls", "member", "pki", "etcd", "--host", LOOPBACK)
-    for name in "root", "stranger", "gateway":
-        concord("tls", "client", "pki", name)
-    etcd, url, files = cluster([Etcd("etcd")])[0], f"https://{LOOPBACK}:{free_port()}", "pki/members/etcd"
-    etcd.own_flags = ["--listen-client-urls", f"{etcd.url},{url}", "--cert-file", f"{files}/server.crt", "--key-file",
-                      f"{files}/server.key", "--trusted-ca-file", "pki/ca.crt", "--client-cert-auth", "--bcrypt-cost=4",
-                      "--quota-backend-bytes", str(8 << 30)]
-    # etcd passes JSON on to one of its own listeners, which it picks at random.
-    gateway = "pki/clients/gateway/client"
-    etcd.own_flags = [*etcd.own_flags, "--client-cert-file", f"{gateway}.crt", "--client-key-file", f"{gateway}.key"]
-    return etcd.start(), url
-
-
-def enable_users(etcd: Etcd) -> None:
-    call(etcd, "auth/user/add", name="root", password="se:cret")
-    call(etcd, "auth/user/grant", user="root", role="root")
-    call(etcd, "auth/enable")
-    log_in(etcd)
-
-
-def log_in(etcd: Etcd) -> None:
-    etcd.token = None
-    etcd.token = call(etcd, "auth/authenticate", name="root", password="se:cret")["token"]
-
-
-def certificate(side: str, name: str) -> list[str]:
-    files = f"pki/clients/{name}/client"
-    return [f"--{side}-ca-file", "pki/ca.crt", f"--{side}-cert-file", f"{files}.crt",
-            f"--{side}-key-file", f"{files}.key"]
-
-
 def move_in(count: int, has_faults: bool) -> float:
     """Returns the pause."""
     members = secured_cluster()
@@ -178,11 +109,8 @@ def move_in(count: int, has_faults: bool) -> float:
             disturb(copy, etcd, members)
         time.sleep(2)
         put(etcd, "/data/last")
-    began = time.monotonic()
-    last = copy.finish()
-    put(members[0], "/first")
-    pause = time.monotonic() - began
-    print(f"    the writers paused for {pause:.2f} s")
+    pause = copy.pause(lambda: put(members[0], "/first"))
+    last = copy.report["revision"]
     check(has(members[0], "/data/last") and revision(members[0]) > last, "the last write is lost, or revisions fell")
     check_equal(entries(etcd, last), entries(members[0], last + 1))
     check(len(long_leases(etcd)) == 2 and long_leases(members[0]) == long_leases(etcd), "the leases differ")
@@ -228,8 +156,7 @@ def back() -> None:
     enable_users(etcd)
     lease = call(members[0], "lease/grant", TTL=5)["ID"]
     call(members[0], "kv/put", key=encoded("/leader"), lease=lease)
-    Process("leader", [ETCD_PROGRAMS / "etcdctl", "--endpoints", members[0].url, "--cacert", "pki/ca.crt", "--user",
-                       f"any:{members[0].token}", "lease", "keep-alive", f"{int(lease):x}"])
+    Process("leader", [*etcdctl(members[0]), "lease", "keep-alive", f"{int(lease):x}"])
     with writer(members[0]):
         copy = Follower(*words)
         copy.says("keys are equal")
@@ -244,8 +171,9 @@ def back() -> None:
         # This leaves a gap in the revisions of etcd's keys.
         members[0].put("/native", "value")
         put(members[0], "/data/last")
-    last = copy.finish()
-    check(has(etcd, "/data/last"), "the last write is lost")
+    # The leader still renews its lease.
+    last = copy.force()
+    check(has(etcd, "/data/last") and has(etcd, "/leader"), "the last write or the leader's key is lost")
     held = list(entries(etcd, 0))
     check_equal(contents(lasting(entries(members[0], last))), contents(lasting(iter(held))))
     check(min(int(entry["create_revision"]) for entry in held) > last, "revisions have fallen")
@@ -267,7 +195,7 @@ def second() -> None:
     fill(other, 2000, "/second/")
     put(other, "/left-out")
     words = ["--endpoints", member.url, "import-etcd", "--from"]
-    concord(*words, first.url)
+    concord(*words, first.url, "--keep-source-open", "--force")
     check("--prefix" in concord(*words, other.url, code=1), "the refusal does not name --prefix")
     check("such as '/data/" in concord(*words, other.url, "--prefix", "/", code=1), "an overlap was not refused")
     with writer(other, "/second/"):
@@ -290,12 +218,16 @@ def proxy(member: Member) -> str:
         protocol_version = "HTTP/1.1"
 
         def do_POST(self) -> None:
-            reply = member.ask("POST", self.path, self.rfile.read(int(self.headers["Content-Length"])))
+            headers = {name: value for name, value in self.headers.items() if name.lower().startswith("concord-")}
+            content = self.rfile.read(int(self.headers["Content-Length"] or 0))
+            reply = member.ask(self.command, self.path, content, headers)
             body = reply.body if isinstance(reply.body, bytes) else json.dumps(reply.body).encode()
             self.send_response(reply.status)
             self.send_header("Content-Length", str(len(body)))
             self.end_headers()
             self.wfile.write(body)
+
+        do_GET = do_PUT = do_POST
 
         def log_message(self, *_: object) -> None:
             pass
@@ -321,7 +253,7 @@ def stopped() -> None:
         for lease in events:
             call(etcd, "kv/put", key=encoded(f"/event/{lease}"), lease=lease)
         time.sleep(2)
-        last = int(concord(*words).removesuffix(".\n").split()[-1])
+        last = int(concord(*words, "--keep-source-open").removesuffix(".\n").split()[-1])
         check(not events or has(etcd, f"/event/{events[-1]}"), "the import has waited for the last lease")
         check_equal(entries(etcd, last), entries(member, last + 1))
         call(etcd, "kv/deleterange", key=encoded("/event/"), range_end=encoded("/event0"))
@@ -359,8 +291,8 @@ def lost() -> None:
     check(copy.wait(10) == 1 and "has fallen" in copy.err, copy.err)
     held = call(member, "concord/range", key="AA==", range_end="AA==", count_only=True)
     check(held["count"] == "12", f"the copy has lost keys: {held}")
-    said = concord(*words, "--prefix", "/a", "--timeout", "5s", code=4)
-    check("has not finished; trying again" in said, said)
+    said = concord(*words, "--prefix", "/a", "--timeout", "5s", code=1)
+    check("belong to an unfinished 'import-etcd'" in said, said)
     check("cannot be traced" in concord(*words, code=1), "another run has emptied the copy")
     concord(*words, "--abandon")
     check(not list(entries(member, 0)) and not long_leases(member), "the abandoned import has left something")
@@ -381,12 +313,40 @@ def advice() -> None:
     member.concord("settings", "etcd_request_bytes_max", "4MiB")
     with writer(etcd, "/forgotten/"):
         copy = Process("copy", [PROGRAMS / "concord", *words])
-        until(lambda: "such as that of '/forgotten/" in copy.err, lambda: copy.err)
-    check(copy.wait() == 0 and has(member, "/huge"), copy.err)
+        until(lambda: "have written '/forgotten/" in copy.err, lambda: copy.err, 60)
+    check(copy.wait(60) == 0 and has(member, "/huge"), copy.err)
     copy = Follower(*words, "--prefix", "/typo/")
-    copy.finish()
+    copy.force()
     check("no key of etcd has the prefix '/typo/'" in copy.err, copy.err)
 
 
+def rising() -> None:
+    """Gives the keys of a prefix, and later writes, revisions above those that they had in etcd."""
+    (etcd,), (member,) = form([Etcd("etcd")]), form([Concord("a")])
+    etcd.bump_revision(5_000_000_000)
+    put(etcd, "/s/a")
+    concord("--endpoints", member.url, "import-etcd", "--from", etcd.url, "--prefix", "/s/", "--force")
+    put(member, "/s/b")
+    revisions = [int(entry["create_revision"]) for entry in entries(member, 0)]
+    check(len(revisions) == 2 and min(revisions) > revision(etcd), f"{revision(etcd)} has fallen to {revisions}")
+
+
+def grpc_proxy() -> None:
+    """Follows and closes an etcd behind its own proxy, which ends a stream whose client has half-closed it."""
+    (etcd,), (member,) = form([Etcd("etcd")]), form([Concord("a")])
+    fill(etcd, 1000)
+    address = f"{LOOPBACK}:{free_port()}"
+    Process("proxy", [ETCD_PROGRAMS / "etcd", "grpc-proxy", "start", "--endpoints", etcd.url, "--listen-addr", address,
+                      "--advertise-client-url", address, "--data-dir", "proxy"])
+    until(lambda: attempt(ETCD_PROGRAMS / "etcdctl", "--endpoints", address, "get", "a").returncode == 0, "the proxy")
+    with writer(etcd):
+        copy = following("--endpoints", member.url, "import-etcd", "--from", f"http://{address}")
+        time.sleep(2)
+        put(etcd, "/data/last")
+    last = copy.finish()
+    check(has(member, "/data/last") and copy.report["source_closed"], copy.err)
+    check_equal(entries(etcd, last), entries(member, last + 1))
+
+
 install = install_etcd
-CASES = [stopped, follow, back, second, lost, advice, large]
+CASES = [stopped, follow, back, second, lost, advice, rising, grpc_proxy, large]

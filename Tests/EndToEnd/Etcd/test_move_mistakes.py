@@ -3,8 +3,8 @@ import shutil
 import signal
 
 from clusters import Concord, Etcd, encoded, install_etcd
-from follower import Follower
 from launcher import Member, check, concord, form
+from moving import following
 
 
 def put(member: Member, key: str, value: str = "old") -> int:
@@ -24,12 +24,6 @@ def prepare() -> tuple[Etcd, Concord, list[str]]:
     return etcd, member, ["--endpoints", member.url, "import-etcd", "--from", etcd.url]
 
 
-def following(*words: str) -> Follower:
-    copy = Follower(*words)
-    copy.says("keys are equal")
-    return copy
-
-
 def nested() -> None:
     """Refuses a copy that overlaps an unfinished one, until that is abandoned."""
     etcd, member, words = prepare()
@@ -37,10 +31,10 @@ def nested() -> None:
     put(etcd, "/s/b")
     for flags in ["--prefix", "/s/b"], ["--prefix", "/"], ["--prefix", "/s/", "--abandon"], []:
         said = concord(*words, *flags, code=1)
-        check("unfinished copy with --prefix '/s/' --prefix '/t/'" in said, said)
-    concord(*words, "--prefix", "/u/")
+        check("'etcd:/s/', 'etcd:/t/' belong to an unfinished 'import-etcd'" in said, said)
+    concord(*words, "--prefix", "/u/", "--force")
     concord(*words, "--prefix", "/t/", "--prefix", "/s/", "--abandon")
-    concord(*words, "--prefix", "/s/b")
+    concord(*words, "--prefix", "/s/b", "--force")
     check_holds(member, "/s/a", "/s/b")
 
 
@@ -50,7 +44,7 @@ def abandon() -> None:
     concord(*words, "--keep-open")
     concord(*words[:3], "--abandon")
     check_holds(member)
-    concord(*words)
+    concord(*words, "--force")
     check("no import is under way" in concord(*words, "--abandon", code=1), "a finished import was abandoned")
     check_holds(member, "/s/a")
 
@@ -81,20 +75,25 @@ def wiped() -> None:
     for number in range(5):
         put(etcd, f"/beat/{number}")
     copy.signal(signal.SIGCONT)
-    check(copy.wait(10) == 1 and "has lost data" in copy.err, copy.err)
+    copy.stops("has lost data")
     check_holds(member, "/s/a")
 
 
 def early() -> None:
-    """Undoes the put of a program that has switched too early, in both directions."""
+    """Refuses the put of a program that has switched too early, and on the way back undoes it only on request."""
     member, words = prepare()[1:]
+    copy = following(*words, "--prefix", "/s/")
+    reply = member.ask("POST", "/v3/kv/put", {"key": encoded("/s/a"), "value": encoded("stray")})
+    check(reply.status != 200 and "an import holds these keys" in str(reply.body), str(reply.body))
+    copy.force()
+    check_holds(member, "/s/a")
     (back,) = form([Etcd("back")])
     export = [*words[:2], "export-etcd", "--to", back.url, "--allow-lower-revisions"]
-    for target, command in (member, [*words, "--prefix", "/s/"]), (back, export):
-        copy = following(*command)
-        put(target, "/s/a", "stray")
-        copy.finish()
-        check_holds(target, "/s/a")
+    copy = following(*export)
+    put(back, "/s/a", "stray")
+    copy.stops("'/s/a'", "--overwrite")
+    following(*export, "--overwrite").force()
+    check_holds(back, "/s/a")
 
 
 install = install_etcd

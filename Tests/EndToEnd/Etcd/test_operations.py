@@ -152,6 +152,32 @@ def spiffe(server: Server) -> None:
         etcdctl(admin, *identity(folder), "put", "key", "value", code=0 if status == 200 else 1)
 
 
+def version(server: Server) -> None:
+    """Reports at least 3.6, which etcd's Go client 3.7 demands with `RejectOldCluster`."""
+    if server is Etcd:
+        print("        skipped: this etcd is older")
+        return
+    (member,) = form([Concord("a")])
+    (status,) = json.loads(etcdctl(member, "endpoint", "status", "-w", "json"))
+    for text in status["Status"]["version"], *member.get("/version").values():
+        check([int(part) for part in text.split(".")] >= [3, 6, 0], f"the member reports {text}")
+
+
+def history(server: Server) -> None:
+    """Shows the changes of one key with `concord history etcd:KEY`, also after its deletion."""
+    if server is Etcd:
+        print("        skipped: only Concord has the command")
+        return
+    (member,) = form([Concord("a")])
+    for words in ["put", "/db", "first"], ["put", "/db2", "other"], ["put", "/db", "second"], ["del", "/db"]:
+        etcdctl(member, *words)
+    lines = member.concord("history", "etcd:/db").splitlines()
+    check(len(lines) == 3 and "delete" in lines[0] and "second" in lines[1] and "first" in lines[2], str(lines))
+    check(member.concord("history", "etcd:/db", "-n", 2).splitlines() == lines[:2], "-n has not cut the list")
+    changes = [json.loads(line) for line in member.concord("history", "etcd:/db", "--json").splitlines()]
+    check([change.get("value") for change in changes] == [None, "second", "first"], str(changes))
+
+
 def install(case: str) -> None:
     install_etcd()
     needs("curl", "openssl")
@@ -159,4 +185,4 @@ def install(case: str) -> None:
         needs("prometheus")
 
 
-CASES = on_either(Concord, Etcd, survivor, alerts, answers, spiffe)
+CASES = on_either(Concord, Etcd, survivor, alerts, answers, spiffe, version, history)

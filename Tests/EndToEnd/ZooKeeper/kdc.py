@@ -44,6 +44,7 @@ class Realm:
     kdc_listen = {LOOPBACK}:{port}
     kdc_tcp_listen = {LOOPBACK}:{port}
     auth_to_local = RULE:[2:$1](^nn$)s/.*/hdfs/
+    auth_to_local = RULE:[1:$1](^alice$)s/.*/alice@corp.test/
     auth_to_local = DEFAULT
   }}
 [dbmodules]

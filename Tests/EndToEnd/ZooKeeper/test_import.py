@@ -100,9 +100,14 @@ def main(nodes=5000):
     check(report["ephemeral"] == 3, "the ephemeral nodes were not counted")
     code, _, _ = copy(source, target, "/private/below")
     check(code == 0 and target.read("/private")["value"] is None, "a subtree or its ancestor was not created")
-    code, _, skipped = copy(source, target)
+    code, _, skipped = copy(source, target, "--force")
     check(code == 3 and skipped == {TOO_LONG, "/private", "/private/below"}, f"the import skipped {skipped}")
     check(copy(source, target, "/private", "--overwrite")[0] == 0, "existing nodes were not replaced")
+
+    owned = ["--endpoints", urls(target.servers), "import-zookeeper", source.hosts, "/sessions", "--overwrite"]
+    said = concord(*owned, code=3)
+    check("two holders" in said and "/sessions/s-" in said, f"the owner of ephemeral nodes was not named: {said}")
+    concord(*owned, "--force")
 
     # The nodes that were not copied count as deleted, so the trees are equal once they are.
     writer.close()

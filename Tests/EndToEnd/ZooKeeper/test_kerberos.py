@@ -76,7 +76,7 @@ def move():
     member.concord("rm", "/hbase")
     copy = Follower(*cluster, *words, as_hbase, "--via", f"{LOOPBACK}:{member.zookeeper_port}")
     copy.says("nodes are equal")
-    copy.finish()
+    copy.force()
     source.process.kill()
 
 
@@ -85,7 +85,17 @@ def readers():
     check("regions" in read.splitlines(), f"the Java client could not read its node: {read}")
     read = java(member.port + 3, jaas("Client", "ann", ann), "get", "/hbase")
     check("Insufficient permission" in read and "regions" not in read, f"another principal was not refused: {read}")
-    check(log_in(*tokens("nn/n1", realm.add("nn/n1", "nn.keytab"))) == ["hdfs"], "auth_to_local was ignored")
+
+
+def local_rules():
+    """The rules of krb5.conf are those for the machine's logins, which ZooKeeper ignores too."""
+    logins = [(name, realm.add(name, f"{name.split('/')[0]}.keytab")) for name in ["nn/n1", "alice"]]
+    for flags, names in [(SWITCHES, ["nn", "alice"]), ([], [f"nn/n1@{REALM}", f"alice@{REALM}"]),
+                         ([*SWITCHES, "--zookeeper-auth-to-local"], ["hdfs", "alice@corp.test"])]:
+        member.stop()
+        member.start(*flags)
+        found = [name for login in logins for name in log_in(*tokens(*login))]
+        check(found == names, f"with {flags}, the identities are {found}")
 
 
 def bad_tickets():
@@ -131,5 +141,5 @@ def main():
     member.start(*SWITCHES).require_tokens()
     member.concord("role", "set", "zookeeper", "--allow", "kv:write:/,leases:write")
     member.concord("token", "create", "zookeeper", "--role", "zookeeper", "--certificate", "port:zookeeper")
-    for part in [move, readers, bad_tickets, new_keytab, whole_principals]:
+    for part in [move, readers, bad_tickets, new_keytab, local_rules, whole_principals]:
         part()

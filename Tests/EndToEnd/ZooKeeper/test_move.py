@@ -5,7 +5,6 @@ import json
 import os
 import random
 import re
-import shutil
 import signal
 import socket
 import struct
@@ -15,43 +14,16 @@ from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from follower import Follower
-from launcher import LOOPBACK, PROGRAMS, Member, Process, check, concord, form_secure, free_port, until, urls
-from servers import Ensemble, start_zookeeper
-from trees import PRIVATE, Client, Node, create, digest, jaas, without_zxids
+from follower import PAUSE_SECONDS_MAX, Follower
+from launcher import LOOPBACK, PROGRAMS, Member, Process, check, concord, free_port, until
+from moving import SUPERUSER, administrator, ensemble, following, prepare_way_back, secured_cluster, superuser
+from servers import Ensemble
+from trees import PRIVATE, Client, Node, create, jaas, without_zxids
 from wire import EPHEMERAL, OPEN, SEQUENTIAL, Request
 
 # The part `large` moves this many nodes of 1 KiB.
 LARGE = int(os.environ.get("MOVED_NODES") or 100_000)
-SUPERUSER = "super:secret"
 KAFKA = [(31, "sasl", "kafka")]
-SECURED = ["--ca-file", "pki/ca.crt", "--token-file", "admin.token"]
-
-
-def ensemble(size: int, name: str = "zookeeper", heap: str = "512m") -> Ensemble:
-    Path("super").write_text(SUPERUSER)
-    properties = [f"zookeeper.DigestAuthenticationProvider.superDigest={digest(SUPERUSER)}"]
-    return start_zookeeper(size, name, jaas("server.jaas", "Server", 'user_kafka="sesame"'), properties, heap)
-
-
-def superuser(service: Ensemble) -> Client:
-    return Client(service.servers[0].zookeeper_port, SUPERUSER)
-
-
-def secured_cluster() -> tuple[list[Member], list[str]]:
-    """Returns the members, and the flags for them. The copy uses the port with TLS, and the test itself another."""
-    members = [Member(name).with_certificate().with_zookeeper() for name in "abc"]
-    for member in members:
-        member.flags += ["--zookeeper-plain-listen", f"{LOOPBACK}:{member.port + 3}"]
-    admin = form_secure(members)[0]
-    admin.concord("role", "set", "zookeeper", "--allow", "kv:write:/,leases:write,cluster:read")
-    admin.concord("token", "create", "zookeeper", "--role", "zookeeper", "--certificate", "port:zookeeper")
-    via = ",".join(f"{LOOPBACK}:{member.zookeeper_port}" for member in members)
-    return members, ["--endpoints", urls(members), *SECURED, "--via", via]
-
-
-def administrator(member: Member) -> Client:
-    return Client(member.port + 3, f"admin:{member.token}")
 
 
 def fill(client: Client, count: int) -> None:
@@ -109,7 +81,7 @@ def lasting(client: Client, top: str = "/") -> dict[str, Node]:
 
 
 def check_equal(wanted: Mapping[str, Node], held: Mapping[str, Node], keeps_stats: bool = True) -> None:
-    """Children that were left out count as deleted. The marker of an import may raise the counter of its top."""
+    """Children that were left out count as deleted. The marker of an export may raise the counter of its top."""
     def essence(path: str, node: Node) -> object:
         stat = without_zxids(node.stat)._replace(cversion=0, numChildren=0) if keeps_stats else None
         return node.value, node.acl, stat, path == "/" or sequence(node)
@@ -130,7 +102,8 @@ def last_writes(client: Client) -> None:
     client.end()
 
 
-def move_in(count: int, has_faults: bool) -> None:
+def move_in(count: int, has_faults: bool) -> float:
+    """Returns the pause."""
     members, cluster = secured_cluster()
     source = ensemble(3 if has_faults else 1, heap=f"{512 + count // 400}m")
     fill(superuser(source), count)
@@ -149,16 +122,15 @@ def move_in(count: int, has_faults: bool) -> None:
             disturb(copy, source, members)
         time.sleep(2)
         last_writes(superuser(source))
-    began = time.monotonic()
-    last = copy.finish()
-    client = administrator(members[0])
-    ((_, first),) = client.run([Request("create2", "/first", b"", OPEN, EPHEMERAL)])
-    print(f"    the writers paused for {time.monotonic() - began:.2f} s")
+    pause = copy.pause(lambda: administrator(members[0]).create("/first", mode=EPHEMERAL))
+    last, client = copy.report["zxid"], administrator(members[0])
+    (first,) = client.call("exists", "/first", False)
     check(first.czxid > last, f"zxids have fallen from {last} to {first.czxid}")
     # A session that waited for the other side to be read would expire.
     with ThreadPoolExecutor() as pool:
         wanted, held = pool.map(lasting, [superuser(source), client])
     check_equal(wanted, held)
+    return pause
 
 
 def disturb(copy: Follower, source: Ensemble, members: Sequence[Member]) -> None:
@@ -186,21 +158,9 @@ def follow() -> None:
 
 
 def large() -> None:
-    """Moves $MOVED_NODES or 100,000 nodes of 1 KiB in, and prints the pause."""
-    move_in(LARGE, has_faults=False)
-
-
-def prepare_way_back(target: Ensemble, *words: object) -> None:
-    """Raises the zxid as the guide says, with the name from the refusal of `export-zookeeper`."""
-    name = re.findall(r"snapshot\.[0-9a-f]+", concord(*words, code=1))[0]
-    for server in target.servers:
-        server.process.kill()
-    for server in target.servers:
-        data = Path(server.name, "version-2")
-        old = data.rename(data.with_name("old"))
-        data.mkdir()
-        shutil.copy(old / "snapshot.0", data / name)
-    target.start(*target.servers)
+    """Moves $MOVED_NODES or 100,000 nodes of 1 KiB in, with a pause of at most 3 s."""
+    pause = move_in(LARGE, has_faults=False)
+    check(pause <= PAUSE_SECONDS_MAX, f"the pause took {pause:.1f} s")
 
 
 def back() -> None:
@@ -228,9 +188,8 @@ def back() -> None:
         copy.says("ZooKeeper does not answer")
         members[0].put("/%F0%9F%98%80", "ZooKeeper allows no such name")
         last_writes(administrator(members[0]))
-    began = time.monotonic()
     last = copy.finish(code=3)
-    print(f"    the writers paused for {time.monotonic() - began:.2f} s")
+    check("is not closed: some of its nodes are skipped" in copy.err, copy.err)
     check([item["name"] for item in json.loads(copy.out)["skipped"]] == ["/😀"], copy.out)
     members[0].call("DELETE", "/v1/kv/%F0%9F%98%80")
     held = lasting(superuser(target))
@@ -292,7 +251,7 @@ def second() -> None:
         copy = Process("second", [PROGRAMS / "concord", *words])
         until(lambda: "nodes are equal" in copy.err, lambda: copy.err, 120)
         other = concord("import-zookeeper", source.hosts, *words[2:], code=1)
-        check("holds an unfinished copy from" in other, other)
+        check("holds an unfinished import" in other, other)
         member.put("/data/meanwhile", "mine")
         last_writes(superuser(source))
     Path("word").touch()
@@ -317,13 +276,17 @@ def beside() -> None:
     copy = Follower("import-zookeeper", source.hosts, "--endpoints", member.url, "--via",
                     f"{LOOPBACK}:{member.zookeeper_port}")
     copy.says("4 nodes are equal, but 1 more are skipped")
-    member.put("/later", "mine")
+    member.put("/own/later", "mine")
+    check(member.ask("PUT", "/v1/kv/c", "early").status == 403, "a name that the source may still use was given away")
     client.run([Request("delete", "/b", -1), create("/c"), create("/own", flags=EPHEMERAL),
                 Request("setACL", "/a", PRIVATE, -1)])
+    copy.tell("finish")
+    copy.says("owns /own")
+    client.end()
     copy.finish(code=3)
     check([item["name"] for item in json.loads(copy.out)["skipped"]] == ["/a", "/mine"], copy.out)
     paths = set(lasting(Client(member.zookeeper_port)))
-    check(paths == {"/", "/c", "/later", "/own", "/own/key"}, f"the cluster has {paths}")
+    check(paths == {"/", "/c", "/own", "/own/key", "/own/later"}, f"the cluster has {paths}")
 
 
 def received(service: Ensemble) -> int:
@@ -340,7 +303,7 @@ def sweep() -> None:
     copy.says("nodes are equal")
     before = received(source)
     superuser(source).run([Request("setACL", path, KAFKA, -1) for path in ("/null", "/large", "/data/2/7")])
-    copy.finish()
+    copy.force()
     count = received(source) - before
     check(count < 300, f"the pause took {count} requests")
     check_equal(lasting(superuser(source)), lasting(administrator(members[0])))
@@ -357,10 +320,37 @@ def mishaps() -> None:
     members[0].concord("token", "rotate", "mover", "--overlap", "2s", "-o", "next.token")
     Path("next.token").rename("mover.token")
     copy.says("Concord does not answer")
-    copy.finish()
+    copy.force()
     words = ["export-zookeeper", *words, "--to", "/b", "--allow-lower-revisions", "--timeout", "3s"]
     check("unless you pass --via-plain" in concord(*words, "--via-plain", code=4), "the wrong port has no advice")
     check("skipped /a/.concord-counter" in concord(*words, code=3), "the name was not skipped")
 
 
-CASES = [beside, follow, back, second, sweep, mishaps, large]
+def rising() -> None:
+    """Raises the zxids in a single copy too."""
+    source, member = ensemble(1), Member().with_zookeeper().start()
+    old = superuser(source).run([create("/a")] + [Request("setData", "/a", b"", -1)] * 222)[-1][0]
+    concord("--endpoints", member.url, "import-zookeeper", source.hosts)
+    client = Client(member.zookeeper_port)
+    client.create("/b")
+    for path in "/a", "/b":
+        (new,) = client.call("exists", path, False)
+        check(min(new.czxid, new.mzxid) > old.mzxid, f"the zxid {old.mzxid} has fallen to {new}")
+
+
+def chroot() -> None:
+    """Takes a connection string with a path, as in zk1:2181/kafka, in both kinds of import and on the way back."""
+    source, member = ensemble(1), Member().with_zookeeper().start()
+    superuser(source).run([create(path, b"v") for path in ("/kafka", "/kafka/topics", "/kafka/topics/a", "/other")])
+    cluster = ["--endpoints", member.url, "--via", f"{LOOPBACK}:{member.zookeeper_port}"]
+    following("import-zookeeper", f"{source.hosts},{source.hosts}/kafka", *cluster).force()
+    concord("import-zookeeper", f"{source.hosts}/kafka", "/topics", "--to", "/once", *cluster[:2])
+    paths = set(lasting(Client(member.zookeeper_port)))
+    check(paths == {"/", "/kafka", "/kafka/topics", "/kafka/topics/a", "/once", "/once/a"}, f"the cluster has {paths}")
+    target = ensemble(1, "target")
+    concord("export-zookeeper", f"{target.hosts}/kafka", *cluster, "--allow-lower-revisions", "--force")
+    paths = set(lasting(superuser(target)))
+    check(paths == {"/", "/kafka", "/kafka/topics", "/kafka/topics/a"}, f"ZooKeeper has {paths}")
+
+
+CASES = [beside, follow, back, second, sweep, mishaps, rising, chroot, large]

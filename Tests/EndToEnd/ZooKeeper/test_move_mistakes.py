@@ -2,6 +2,7 @@
 
 from follower import Follower
 from launcher import LOOPBACK, Member, check, concord
+from moving import following
 from servers import Ensemble, start_zookeeper
 from trees import PRIVATE, Client, create
 from wire import Request
@@ -18,28 +19,26 @@ def prepare() -> tuple[Ensemble, Member, list[str]]:
     return source, member, ["import-zookeeper", source.hosts, "--endpoints", member.url, "--via", via]
 
 
-def following(*words: str) -> Follower:
-    copy = Follower(*words)
-    copy.says("nodes are equal")
-    return copy
-
-
-def check_refused(copy: Follower, cause: str) -> None:
-    check(copy.wait(15) == 1 and cause in copy.err, copy.err)
+def move_of(member: Member, path: str) -> str:
+    """Returns the id of the move that holds a path, as the command line lists it."""
+    rows = [line.split() for line in member.concord("moves", "list").splitlines()]
+    return next(row[0] for row in rows if row[3].removeprefix("kv:").rstrip("/") == path)
 
 
 def nested() -> None:
-    """Refuses a copy into an unfinished one, until its marker is deleted."""
+    """Refuses a copy into an unfinished one, until that is ended."""
     member, words = prepare()[1:]
-    following(*words).kill()
+    following(*words, "/a").kill()
     following(*words, "--to", "/beside").kill()
-    for path in "/a", "/a/new", "/beside/new":
-        check_refused(Follower(*words, "--to", path, "--overwrite"), "belongs to an unfinished copy")
+    for path in "/", "/a/new", "/beside/new":
+        Follower(*words, "--to", path, "--overwrite").stops("belong to an unfinished 'import-zookeeper'")
     once = [*words[:4], "--to", "/beside", "--overwrite"]
-    check("deleting /beside/.concord-copy" in concord(*once, code=1), "a single copy was not refused")
-    member.call("DELETE", "/v1/kv/beside/.concord-copy")
+    check("concord moves list" in (said := concord(*once, code=1)), said)
+    member.concord("moves", "end", move_of(member, "/beside"))
     concord(*once)
-    following(*words).finish()
+    following(*words, "/a").force()
+    following(*words, "--overwrite").kill()
+    Follower(*words, "--to", "/a", "--overwrite").stops("belong to an unfinished 'import-zookeeper'")
 
 
 def above() -> None:
@@ -49,8 +48,8 @@ def above() -> None:
     for top in "", "/deep":
         following(*words, "/a", "--to", f"{top}/a").kill()
         once = [*words[:4], "--to", top or "/", "--overwrite"]
-        check(f"deleting {top}/a/.concord-copy" in concord(*once, code=1), "a single copy was not refused")
-        following(*words, "/a", "--to", f"{top}/a").finish()
+        check("concord moves list" in (said := concord(*once, code=1)), said)
+        following(*words, "/a", "--to", f"{top}/a").force()
         concord(*once)
 
 
@@ -60,10 +59,10 @@ def other() -> None:
     second = start_zookeeper(1, "second")
     client(second).run([create("/a")] + [Request("setData", "/a", b"", -1)] * 50)
     words[1] += f",{second.hosts}"
-    copies = [following(*words), following(*words, "/a", "--to", "/b")]
+    copies = [following(*words, "/a"), following(*words, "/a", "--to", "/b")]
     source.servers[0].process.kill()
     for copy in copies:
-        check_refused(copy, "is another ensemble")
+        copy.stops("is another ensemble")
     check(member.value("/a/x") == member.value("/b/x") == b"old", "the copy has lost nodes")
 
 
@@ -74,7 +73,7 @@ def wiped() -> None:
     following(*words).kill()
     words[1] = f"{start_zookeeper(1, 'empty').hosts},{source.hosts}"
     source.servers[0].process.kill()
-    check_refused(Follower(*words), "has lost data")
+    Follower(*words).stops("has lost data")
     check(member.value("/a/x") == b"old", "the copy has lost nodes")
 
 
@@ -84,21 +83,31 @@ def unreadable() -> None:
     client(source).run([create("/a/secret", b"", PRIVATE)])
     member.put("/a/secret/keep", "mine")
     for flags in ["/a", "--overwrite"], ["/a"]:
-        check_refused(Follower(*words, *flags), "cannot replace it")
+        Follower(*words, *flags).stops("cannot replace it")
     check(member.value("/a/secret/keep") == b"mine", "the node is gone")
 
 
 def early() -> None:
-    """Undoes the writes of a program that has switched too early, in both directions."""
-    source, member, words = prepare()
-    export = ["export-zookeeper", *words[1:], "--allow-lower-revisions"]
-    for port, top, command in (member.zookeeper_port, "/a", words), (source.servers[0].zookeeper_port, "/b", export):
-        copy = following(*command, "/a", "--to", top)
-        Client(port).run([Request("setData", f"{top}/x", b"stray", -1), Request("delete", f"{top}/y", -1),
-                          create(f"{top}/extra")])
-        copy.finish()
+    """Refuses the writes of a program that has switched too early, and on the way back undoes them only on request."""
+    def strays(top: str) -> list[Request]:
+        return [Request("setData", f"{top}/x", b"stray", -1), Request("delete", f"{top}/y", -1), create(f"{top}/extra")]
+
+    def check_untouched(port: int, top: str) -> None:
         held = Client(port).tree(top)
         check(set(held) == {top, f"{top}/x", f"{top}/y"} and held[f"{top}/x"].value == b"old", str(held))
+
+    source, member, words = prepare()
+    copy = following(*words, "/a")
+    for request in strays("/a"):
+        check(Client(member.zookeeper_port).result(request.name, *request.fields) == "NoAuth", f"{request} has passed")
+    copy.force()
+    check_untouched(member.zookeeper_port, "/a")
+    export = ["export-zookeeper", *words[1:], "--allow-lower-revisions", "/a", "--to", "/b"]
+    copy = following(*export)
+    client(source).run([Request("multi", *strays("/b"))])
+    copy.stops("/b/x", "/b/extra", "--overwrite")
+    following(*export, "--overwrite").force()
+    check_untouched(source.servers[0].zookeeper_port, "/b")
 
 
 CASES = [nested, above, other, wiped, unreadable, early]

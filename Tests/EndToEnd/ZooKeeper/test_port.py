@@ -78,7 +78,19 @@ def stop(member):
     check(time.monotonic() - began < 4, "the member waited for an idle client")
 
 
+def plain_alone():
+    """Follows the guide for clients that have no TLS."""
+    member = Member("plain").with_certificate()
+    member.wrapper = ["env", f"CONCORD_ZOOKEEPER_PLAIN_LISTEN={LOOPBACK}:{member.zookeeper_port}"]
+    member.start().require_tokens()
+    member.concord("role", "set", "zookeeper", "--allow", "kv:write:/,leases:write,cluster:read")
+    member.concord("token", "create", "zookeeper", "--role", "zookeeper", "--certificate", "port:zookeeper")
+    Session(member.zookeeper_port).create("/greeting", b"hello")
+    check(member.concord("get", "/greeting") == "hello", "the plain port's node is missing")
+
+
 def main():
     member = Member().with_zookeeper().with_certificate().start("--audit-log", "audit").require_tokens()
     for part in [strangers, rights, java_client, slow_reader, stop]:
         part(member)
+    plain_alone()

@@ -184,6 +184,21 @@ def forced_with_users() -> None:
     check("'/late'" in concord(*words, code=3) and not has(member, "/late"), "a second run has missed the late write")
 
 
+def forced_prefix() -> None:
+    """Leaves etcd open for its other keys, and names only the later writes of the prefix in a second run."""
+    etcd, member, words = way_in()
+    words += ["--prefix", "/s/"]
+    copy = following(*words)
+    copy.force()
+    check("etcd is not closed: only some of its keys move" in copy.err, copy.err)
+    check(writes(etcd, "/other"), "etcd is closed for the keys that stay")
+    check("nothing has written to etcd since" in concord(*words), "a key that stays counts as a late write")
+    run(*etcdctl(etcd), "del", "/s/3")
+    said = concord(*words, code=3)
+    check("'/s/3'" in said and "'/other'" not in said, said)
+    check_has_old_keys(member)
+
+
 def refuse_early_client(*flags: str) -> None:
     etcd, member, words = way_in()
     holder, copy = lock_holder(etcd), following(*words, *flags)
@@ -298,5 +313,5 @@ def dead_importer() -> None:
 
 
 install = install_etcd
-CASES = [forgotten, forgotten_back, forced, forced_back, forced_with_users, early, early_prefix, early_back, wiped,
-         wiped_prefix, new_leader, dead_importer]
+CASES = [forgotten, forgotten_back, forced, forced_back, forced_with_users, forced_prefix, early, early_prefix,
+         early_back, wiped, wiped_prefix, new_leader, dead_importer]

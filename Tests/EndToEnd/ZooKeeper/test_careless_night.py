@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 from follower import Follower, check_doctor_finds, check_doctor_finds_no_move, check_doctor_misses_importer, slow_writer
-from launcher import Member, check, concord, equal, until
+from launcher import Member, check, equal, until
 from moving import ensemble, following, prepare_way_back, secured_cluster
 from servers import Ensemble
 from trees import CREDENTIALS, PRIVATE, Client, create
@@ -98,6 +98,16 @@ def check_refuses_writes(members: Sequence[Member]) -> None:
     equal({path: value for path, value in found.items() if path != LOCK}, NODES, "the nodes after the refusals")
 
 
+def late_writes(words: Sequence[str]) -> set[str]:
+    """Runs a finished import again, and returns the paths that it names."""
+    copy = Follower(*words)
+    code = copy.wait()
+    check("To copy these keys anew" in copy.err, copy.err)
+    paths = set(copy.report.get("late_writes") or [])
+    equal(code, 3 if paths else 0, f"the exit code with {paths}")
+    return paths
+
+
 def wait_for_forgotten(source: Connect, target: Connect, words: Sequence[str]) -> Follower:
     copy = following(*words)
     with contextlib.ExitStack() as holding:
@@ -118,7 +128,7 @@ def forgotten() -> None:
     source, members, words = way_in()
     copy = wait_for_forgotten(clients_of(source), clients_of(members), words)
     check("ZooKeeper is not closed" in copy.err and not copy.report["source_closed"], copy.err)
-    check("nothing has written to ZooKeeper since" in concord(*words), "a second run has found a write")
+    equal(late_writes(words), set(), "the late writes")
 
 
 def forgotten_back() -> None:
@@ -140,8 +150,8 @@ def forced() -> None:
         check("ZooKeeper is not closed" in copy.err, copy.err)
         time.sleep(6)
     old().run([Request("setData", "/app/7", b"late", -1)])
-    said, late = concord(*words, code=3), set(acknowledged) - values(new, "/").keys()
-    check(late and all(path in said for path in [*late, "/app/7"]), f"{late} and /app/7 are late: {said}")
+    named, late = late_writes(words), set(acknowledged) - values(new, "/").keys()
+    check(late and named >= {*late, "/app/7"}, f"{late} and /app/7 are late, and the second run names {named}")
     equal(values(new), NODES, "the nodes after the second run")
 
 
@@ -150,8 +160,8 @@ def late_deletion() -> None:
     source, _, words = way_in()
     following(*words).force()
     clients_of(source)().run([Request("delete", "/app/7", -1)])
-    said = concord(*words, code=3)
-    check("/app" in said, said)
+    named = late_writes(words)
+    check(named & {"/app", "/app/7"}, f"the second run names {named}")
 
 
 def forced_back() -> None:

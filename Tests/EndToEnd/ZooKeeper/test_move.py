@@ -245,20 +245,20 @@ def second() -> None:
         check(cause in said, f"{flags}: {said}")
     check(member.get("/v1/kv")["children_count"] == 1, "a refused import has left a node")
 
-    hosts = without_watches(source.servers[0].zookeeper_port)
+    hosts, target = without_watches(source.servers[0].zookeeper_port), ensemble(1, "target")
     words = ["import-zookeeper", hosts, *cluster, *login, "--to", "/second/all", "--finish-file", "word"]
     with writer(source.servers[0].zookeeper_port, SUPERUSER):
         copy = Process("second", [PROGRAMS / "concord", *words])
         until(lambda: "nodes are equal" in copy.err, lambda: copy.err, 120)
-        other = concord("import-zookeeper", source.hosts, *words[2:], code=1)
-        check("holds an unfinished import" in other, other)
+        for other in target.hosts, f"{source.hosts}/data":
+            said = concord("import-zookeeper", other, *words[2:], code=1)
+            check("holds an unfinished import" in said, said)
         member.put("/data/meanwhile", "mine")
         last_writes(superuser(source))
     Path("word").touch()
     check(copy.wait(120) == 0 and "equal to ZooKeeper's at zxid" in copy.out, copy.err)
     check(member.get("/v1/kv/data")["children_count"] == 2, "the other keys have changed")
 
-    target = ensemble(1, "target")
     words = ["export-zookeeper", target.hosts, "/second/all", "--to", "/", *cluster, "--digest-file", "both",
              "--target-jaas-file", kafka]
     Path("both").write_text(f"admin:secret\n{SUPERUSER}")

@@ -244,9 +244,7 @@ extension StateMachine {
         switch query {
         case .node(let query): missing(Right(.read, node: query.key), caller)
         case .list(let query): missing(Right(.read, node: query.key), caller)
-        case .history(let query) where query.key.storage.first == Key.etcdMark:
-            missing(for: .reading(EtcdRange(Array(query.key.bytes.dropFirst()))), caller)
-        case .history(let query): missing(Right(.read, node: query.key), caller)
+        case .history(let query): missing(toReadHistoryOf: query.key, caller)
         case .undo(let query): missing(for: query, caller)
         case .capacity(.usage(let prefix?, _)): missing(toSee: prefix.right, caller)
         case .settings, .capacity: missing(Right(.cluster, .read), caller)

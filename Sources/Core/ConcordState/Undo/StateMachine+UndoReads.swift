@@ -58,6 +58,16 @@ extension StateMachine {
             return needsAdmin ? missing(Right(right.scope, .admin, right.path), caller) : nil
         }
     }
+
+    /// A key's history shows as much as a listing at the oldest revision does, so it needs the same.
+    func missing(toReadHistoryOf key: Key, _ caller: Identity) -> Right? {
+        guard key.storage.first == Key.etcdMark else {
+            return missing(Right(ConsulSpace(of: key.bytes) == .key ? .admin : .read, node: key), caller)
+        }
+        let isCompacted = Int64(clamping: max(historyFloor.rawValue, 1)) < tree.etcd.compacted
+        return missing(for: .reading(EtcdRange(Array(key.bytes.dropFirst()))), caller)
+            ?? (isCompacted ? missing(Right(.cluster, .admin), caller) : nil)
+    }
 }
 
 extension Tree {

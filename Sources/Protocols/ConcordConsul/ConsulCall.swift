@@ -46,7 +46,7 @@ final class ConsulCall {
         self.route = route
         self.target = target
         self.exchange = exchange
-        var bearer = BearerReader()
+        var bearer = BearerReader(isOfConsul: true)
         // An agent's callers and a copy come to the client port, and do not get the rights of Consul's.
         let certificate = exchange.channel.certificate
         principal =

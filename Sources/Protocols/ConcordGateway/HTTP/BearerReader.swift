@@ -7,8 +7,10 @@ package import ConcordModel
 package struct BearerReader: Sendable {
     private var header: [UInt8] = []
     private var principal = Principal.invalid
+    private let isOfConsul: Bool
 
-    package init() {}
+    /// - Parameter isOfConsul: whether a token may be any text, as a secret of Consul may.
+    package init(isOfConsul: Bool = false) { self.isOfConsul = isOfConsul }
 
     /// Returns `nil` if the request has no bearer token. Other schemes are meant for a proxy, and are ignored.
     package mutating func principal(of request: HTTPRequest) -> Principal? {
@@ -20,7 +22,8 @@ package struct BearerReader: Sendable {
         let value = request.headers.head[range]
         let scheme = value.prefix { $0 != 0x20 }
         guard request.headers.head.matchesIgnoringCase("bearer", in: scheme.indices) else { return nil }
-        principal = TokenText.principal(of: value[scheme.endIndex...].drop { $0 == 0x20 })
+        let token = value[scheme.endIndex...].drop { $0 == 0x20 }
+        principal = isOfConsul && !token.isEmpty ? TokenText.principal(ofConsul: token) : TokenText.principal(of: token)
         header = principal.kind == .token ? Array(value) : []
         return principal
     }

@@ -66,6 +66,9 @@ package final class AuditRecord: Sendable {
             guard result.revision != nil || result.steps == nil else { return [] }
             return nodes.map { "\(overwrites ? "overwrite" : "import") \($0.key.text)" }
         case .zooKeeper(.raiseRevision(let revision)): return ["raise the revision to \(revision.rawValue)"]
+        case .move(let operation):
+            let move = operation.move
+            return ["\(move.command) \(move.name) \(move.stage)"] + move.prefixes.map { TokenText.redacted($0.text) }
         case .undo(let undo):
             guard !undo.isCheck else { return ["check"] }
             guard result.revision != nil || result.steps == nil else { return [] }

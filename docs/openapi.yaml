@@ -55,7 +55,8 @@ info:
     one in either header has taken over answers with 503 `recovering`, so try another member.
 
     **Access control.** Once a cluster has access tokens, requests need `Authorization: Bearer TOKEN` or a client certificate,
-    unless the role `anonymous` allows them. docs/reference/rights.md lists the right that each request needs. A stream
+    unless the role `anonymous` allows them. A token is `concord_ID_SECRET`, or a UUID that has come from Consul.
+    docs/reference/rights.md lists the right that each request needs. A stream
     that loses its right ends with the reason `forbidden`, and can be resumed with a valid token.
 
     **Long polls.** A read with `wait=30s&after=R` returns once something has changed after revision R, or when the wait
@@ -301,6 +302,7 @@ paths:
         - $ref: "#/components/parameters/ifMatch"
         - $ref: "#/components/parameters/ifNoneMatchAny"
         - $ref: "#/components/parameters/fencingToken"
+        - $ref: "#/components/parameters/move"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody: &value
@@ -381,6 +383,7 @@ paths:
         - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/fencingToken"
+        - $ref: "#/components/parameters/move"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody: *value
@@ -445,6 +448,7 @@ paths:
         - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/ifMatch"
         - $ref: "#/components/parameters/fencingToken"
+        - $ref: "#/components/parameters/move"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody:
@@ -510,6 +514,7 @@ paths:
         - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/ifMatch"
         - $ref: "#/components/parameters/fencingToken"
+        - $ref: "#/components/parameters/move"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       responses:
@@ -579,6 +584,7 @@ paths:
         - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/fencingToken"
+        - $ref: "#/components/parameters/move"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody: *value
@@ -597,6 +603,7 @@ paths:
         - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/fencingToken"
+        - $ref: "#/components/parameters/move"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody:
@@ -646,6 +653,7 @@ paths:
         - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/fencingToken"
+        - $ref: "#/components/parameters/move"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody:
@@ -696,6 +704,7 @@ paths:
       description: |
         `concord undo` uses this. It needs the right to read the keys. `acls` needs `kv:admin`, a past revision of Consul's
         keys needs `consul:admin`, and one that etcd's clients have compacted needs `cluster:admin`. The root is not listed.
+        `history` needs the same as a listing at the oldest retained revision.
       parameters:
         - name: prefix
           in: query
@@ -714,6 +723,13 @@ paths:
           description: Include the ZooKeeper ACLs that are not open. A node that has been deleted since has the one that it had last, unless that was open.
           schema: {type: boolean}
           allowEmptyValue: true
+        - name: history
+          in: query
+          description: |
+            Return the changes of the one key `etcd:KEY` or `consul:KEY`, newest first and with their values. It excludes
+            `time_ms` and `next`; send a page's `next` as `revision` to go on.
+          schema: {type: boolean}
+          allowEmptyValue: true
         - $ref: "#/components/parameters/limit"
         - name: next
           in: query
@@ -724,21 +740,18 @@ paths:
         - $ref: "#/components/parameters/successor"
       responses:
         "200":
-          description: One page, in the order of the keys' bytes. It ends after about 2 MiB.
+          description: One page, in the order of the keys' bytes. It ends after about 2 MiB. With `history`, a page of changes.
           content:
             application/json:
               schema:
-                type: object
-                required: [revision, feature_level, keys]
-                properties:
-                  revision: {type: integer}
-                  feature_level: {type: integer}
-                  keys: {type: array, items: {$ref: "#/components/schemas/KeyVersion"}}
-                  next: {type: string}
+                oneOf:
+                  - $ref: "#/components/schemas/KeyPage"
+                  - $ref: "#/components/schemas/History"
               example: {revision: 71, feature_level: 7, keys: [{key: /app, create_revision: 3, revision: 3, bytes: 68, next_sequence: 2}]}
         "400": {$ref: "#/components/responses/InvalidRequest"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
         "408": {$ref: "#/components/responses/Timeout"}
         "409": {$ref: "#/components/responses/OtherCluster"}
         "410": {$ref: "#/components/responses/Compacted"}
@@ -760,6 +773,7 @@ paths:
         - $ref: "#/components/parameters/cluster"
         - $ref: "#/components/parameters/successor"
         - $ref: "#/components/parameters/fencingToken"
+        - $ref: "#/components/parameters/move"
         - $ref: "#/components/parameters/idempotencyKey"
         - $ref: "#/components/parameters/client"
       requestBody:
@@ -3320,6 +3334,74 @@ paths:
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
+  /v1/moves:
+    get:
+      tags: [cluster]
+      operationId: listMoves
+      summary: List the moves of keys from and to etcd, ZooKeeper and Consul
+      description: Needs `cluster:read`.
+      parameters:
+        - $ref: "#/components/parameters/consistency"
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
+      responses:
+        "200":
+          description: All moves, in the order of their ids.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/MoveList"}
+              example: {moves: [{id: 5e1f, run: "700000001", direction: in, stage: copying, prefixes: [/kafka/], spared: [], peers: ["zk1:2181"], position: 0, note: "", reported_ms: 1767225600000}]}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/OtherCluster"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+    put:
+      tags: [cluster]
+      operationId: changeMove
+      summary: Begin a move, report on it, take it over or end it
+      description: |
+        The import and export commands and `concord moves end` use this. An inward move holds its keys until it is
+        `finished`, and an outward one once it is past `copying`. A write to such a key gets 403 `guarded`, unless it has
+        the move's latest `run` in `Concord-Move`.
+
+        A new move needs a run whose lower half is 1. A later report needs a higher run with the same upper half, or the
+        latest run in `replaces`; one that repeats the latest run changes nothing. Other runs get 409, and so does a move
+        of keys that another one holds. Of 16 moves, the oldest that holds no keys makes room for a new one.
+        Needs `cluster:admin`, and feature level 7.
+      parameters:
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
+        - $ref: "#/components/parameters/idempotencyKey"
+        - $ref: "#/components/parameters/client"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/MoveRequest"}
+            example: {id: 5e1f, run: "700000001", direction: in, stage: copying, prefixes: [/kafka/], peers: ["zk1:2181"]}
+      responses:
+        "200":
+          description: The move as it was sent.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Move"}
+              example: {id: 5e1f, run: "700000001", direction: in, stage: copying, prefixes: [/kafka/], spared: [], peers: ["zk1:2181"], position: 0, note: ""}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "410": {$ref: "#/components/responses/ClientExpired"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "422": {$ref: "#/components/responses/IdempotencyConflict"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
   /v1/status:
     get:
       tags: [member]
@@ -3650,6 +3732,14 @@ components:
         URL. All tokens are checked, even those that no guard requires.
       schema: {type: string}
       example: 1001; lock="/billing/run"
+    move:
+      name: Concord-Move
+      in: header
+      description: |
+        The latest `run` of the move whose copy sends this write. It needs `cluster:admin`, and counts as one of the 64
+        fencing tokens. Any other run gets 409, and 0 is the same as no header.
+      schema: {type: string, pattern: "^[0-9a-fA-F]{1,16}$"}
+      example: "700000001"
     ifMatch:
       name: If-Match
       in: header
@@ -3928,6 +4018,14 @@ components:
           scheme: {type: string, enum: [world, digest, ip, x509, sasl]}
           id: {type: string}
           permissions: {type: integer, format: int32, description: "1 read, 2 write, 4 create, 8 delete, 16 admin."}
+    KeyPage:
+      type: object
+      required: [revision, feature_level, keys]
+      properties:
+        revision: {type: integer}
+        feature_level: {type: integer}
+        keys: {type: array, items: {$ref: "#/components/schemas/KeyVersion"}}
+        next: {type: string}
     KeyVersion:
       type: object
       description: It has `key` or `key_base64`. What is zero, false or no value is left out.
@@ -4566,6 +4664,54 @@ components:
       properties:
         every: {type: string, description: "How often the job runs, as a duration, or `never` if it has ended."}
         failure: {type: string, minLength: 1, description: Why this run has failed. A long one is shortened.}
+    MoveRequest:
+      type: object
+      required: [id, run, direction, stage, prefixes]
+      additionalProperties: false
+      properties:
+        id: {type: string, pattern: "^[0-9a-fA-F]{1,8}$"}
+        run:
+          type: string
+          pattern: "^[0-9a-fA-F]{1,16}$"
+          description: Not 0. Its upper 32 bits name a process, and its lower ones count that process's reports.
+        direction: {type: string, enum: [in, out]}
+        stage: {type: string, enum: [copying, draining, closed, finished, ended], description: "`ended` removes the move."}
+        prefixes:
+          type: array
+          minItems: 1
+          maxItems: 64
+          items: {type: string}
+          description: The keys of one protocol, as `/PATH/`, `etcd:TEXT` or `consul:`. Each has at most 1,024 bytes.
+        spared: {type: array, maxItems: 1000, items: {type: string}, description: Paths below them that do not move.}
+        peers:
+          type: array
+          maxItems: 16
+          items: {type: string, minLength: 1, maxLength: 512}
+          description: The addresses of the other side, in visible ASCII without commas.
+        position: {type: integer, minimum: 0, description: "The source's revision, zxid or index that the copy has reached."}
+        note: {type: string, description: What a later run must know. At most 128 KiB.}
+        replaces: {type: string, pattern: "^[0-9a-fA-F]{1,16}$", description: The latest run of the process from which this one takes over.}
+        min_revision: {type: integer, minimum: 0, maximum: 281474976710656, description: Raise the cluster's revision to at least this.}
+    Move:
+      type: object
+      description: The members mean the same as in the request.
+      required: [id, run, direction, stage, prefixes, spared, peers, position, note]
+      properties:
+        id: {type: string}
+        run: {type: string}
+        direction: {type: string, enum: [in, out]}
+        stage: {type: string, enum: [copying, draining, closed, finished, ended]}
+        prefixes: {type: array, items: {type: string}}
+        spared: {type: array, items: {type: string}}
+        peers: {type: array, items: {type: string}}
+        position: {type: integer}
+        note: {type: string}
+        reported_ms: {type: integer, description: "In a list, when the copy last reported, since 1970."}
+    MoveList:
+      type: object
+      required: [moves]
+      properties:
+        moves: {type: array, items: {$ref: "#/components/schemas/Move"}}
     MachineChange:
       type: object
       required: [name, revision]
@@ -4950,6 +5096,12 @@ components:
         trust_earlier: {type: boolean, description: Also accept certificates from before a token for their name ended.}
         certificate: {type: string, minLength: 1, maxLength: 256, description: A common name to accept instead of a secret.}
         secret: {$ref: "#/components/schemas/TokenSecret"}
+        consul_secret:
+          type: string
+          minLength: 1
+          description: |
+            The `SecretID` of a token of Consul, in place of `secret` and `certificate`. The id must be `consul-` and the
+            first 20 hexadecimal digits of the SHA-256 of `id SECRET`. A UUID then works in every API, other text only in Consul's.
     TokenUpdate:
       type: object
       additionalProperties: false
@@ -5061,7 +5213,7 @@ components:
     ForbiddenWrite:
       description: |
         `guarded`: the path is guarded by the lock named in `detail`, and either the write lacks its fencing token or
-        the lock is not held. Other possible codes are `forbidden`, `host_not_allowed` and `origin_not_allowed`.
+        the lock is not held; or a move holds the key. Other possible codes are `forbidden`, `host_not_allowed` and `origin_not_allowed`.
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}

@@ -59,6 +59,13 @@ func TestAWrongSettingIsNamedWithoutItsSecret(t *testing.T) {
 	}
 }
 
+func TestATokensIDMayHaveColonsAndAtSignsButNotFirst(t *testing.T) {
+	for id, isValid := range map[string]bool{"system:node@site": true, ":node": false, "@site": false, "a/b": false} {
+		_, err := parseToken("concord_"+id+"_"+strings.Repeat("a", 64), "")
+		expectEqual(t, err == nil, isValid)
+	}
+}
+
 func TestATokenFileInUTF16IsRefusedWithItsName(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "token")
 	os.WriteFile(file, []byte("\xff\xfe"+strings.Join(strings.Split(someToken+"\r\n", ""), "\x00")+"\x00"), 0o600)

@@ -58,6 +58,13 @@ class Settings(Scripted):
         with self.assertRaisesRegex(ValueError, f"{self.file.name}.* in UTF-8"):
             concord.Client(self.endpoints, token_file=self.file)
 
+    def test_the_id_of_a_token_may_have_colons_and_at_signs_but_not_first(self):
+        token = OLD.replace("app", "system:node@site")
+        concord.Client(self.endpoints, token=token).get("/a")
+        self.assertEqual(self.tokens_sent(), [token])
+        for name in [":node", "@site", "a/b"]:
+            self.assertRaises(ValueError, concord.Client, self.endpoints, token=OLD.replace("app", name))
+
     def test_a_misplaced_token_is_refused_and_not_quoted(self):
         for arguments in [{"token": f"Bearer {OLD}"}, {"token": f"{OLD}\r\nX: y"}, {"token_file": OLD}]:
             with self.assertRaises(ValueError) as caught:

@@ -59,7 +59,7 @@ private func checkLog(_ command: Command) {
 /// Returns a plausible replica result. Nodes echo the requested key, whatever bytes it contains.
 private func result(_ body: ReplicaRequest.Body) -> ReplicaReply.Result {
     switch body {
-    case .write(.changeSettings, _, _), .write(.capacity, _, _), .write(.sighting, _, _):
+    case .write(.changeSettings, _, _), .write(.capacity, _, _), .write(.sighting, _, _), .write(.move, _, _):
         return applied(OperationResult(status: .settingsChanged, key: .root, node: nil, number: nil))
     case .write(.changeMembers, _, _):
         return applied(OperationResult(status: .memberChangeBegun, key: .root, node: nil, number: 3))
@@ -128,6 +128,8 @@ private func result(_ body: ReplicaRequest.Body) -> ReplicaReply.Result {
                 ListPage(
                     revision: query.at ?? Revision(9), childRevision: Revision(1), nodes: nodes, count: 1,
                     hasMore: query.nodesMax > 2)))
+    case .read(.capacity(.moves), _, _):
+        return .answer(.capacity(.moves([Move(id: 1, .inward, prefixes: [KeyPrefix.spaces[0]])])))
     case .read(.capacity, _, _): return .answer(.capacity(.usage(total: Usage(), rows: [])))
     case .read(.undo(.room(let prefix)), _, _):
         return .answer(.undo(.room([UndoRoom(prefix, keys: -1, bytes: nil)], changesMax: 1)))

@@ -2,8 +2,11 @@ import ConcordModel
 import ConcordServiceFiles
 
 /// Fuzzes what an agent reads: a member's view of its machine, and a service file, as JSON and as HCL. A refusal names a
-/// line of the file, and whatever is accepted becomes a request.
+/// line of the file, and whatever is accepted becomes a request. The rules of Consul's policies have the same readers.
 func fuzz(_ input: [UInt8]) {
+    do { _ = try ConsulRule.parse(input) } catch {
+        precondition(error.reason.hasPrefix("line "), "a fault names no line")
+    }
     if let view = try? MachineView(decoding: input) {
         precondition(input.starts(with: view.encoded), "a view has two encodings")
     }

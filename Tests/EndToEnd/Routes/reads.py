@@ -148,6 +148,7 @@ def concord_reads(state: State) -> Iterator[Read]:
     yield get("/v1/usage", query="?prefix=/own/")
     yield get("/v1/usage", holds=b"", scans=SUMS_ALL)
     yield get("/v1/quotas", scans=LISTS_ALL)
+    yield get("/v1/moves", holds=b"moves")
     yield get("/v1/snapshot", holds=b"", scans=COPIES_ALL)
     for page in "cluster", "cluster/settings", "status", "version", "activity":
         yield get(f"/v1/{page}", holds=b"", varies=True)
@@ -193,7 +194,7 @@ def consul_reads(state: State) -> Iterator[Read]:
     for query in "?label=own-api", "?service=own-web", "?node=own-node":
         yield get("concord/addresses", query, b"192.0.2.1")
     yield get("agent/members", holds=b"", scans=LISTS_ALL)
-    for path in "catalog/datacenters", "agent/self", "agent/host", "status/leader", "status/peers":
+    for path in "catalog/datacenters", "agent/self", "agent/host", "status/leader", "status/peers", "concord/move":
         yield get(path, holds=b"")
 
 

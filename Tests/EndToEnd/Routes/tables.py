@@ -26,9 +26,10 @@ def concord_routes() -> list[str]:
 
 
 def consul_routes() -> list[str]:
-    [addresses] = found(r'let path: StaticString = (".*")', "AddressQuery.swift")
+    named = {f"{name}.path": found(r'let path: StaticString = (".*")', file)[0]
+             for name, file in [("AddressQuery", "AddressQuery.swift"), ("Passage", "MoveDocuments.swift")]}
     routes = found(r"Route\(\s*\.(\w+),\s*([^,]+),", "Route.swift")
-    return [f"{method.upper()} {path.replace('AddressQuery.path', addresses)[1:-1]}" for method, path in routes]
+    return [f"{method.upper()} {named.get(path, path)[1:-1]}" for method, path in routes]
 
 
 def grpc_path(method: str) -> str:
@@ -64,7 +65,7 @@ NO_READS = listed("concord", """
     PUT /v1/auth/roles/{name}, DELETE /v1/auth/roles/{name}, PUT /v1/auth/tokens/{id}, PATCH /v1/auth/tokens/{id},
     DELETE /v1/auth/tokens/{id}, POST /v1/auth/tokens/{id}/rotate, POST /v1/schedules/{path},
     PATCH /v1/schedules/{path}, DELETE /v1/schedules/{path}, POST /v1/machines/{name}/leave, PUT /v1/machines/{name},
-    POST /v1/machines/{name}, DELETE /v1/machines/{name}, PUT /v1/cluster/backup
+    POST /v1/machines/{name}, DELETE /v1/machines/{name}, PUT /v1/cluster/backup, PUT /v1/moves
 """) | listed("consul", """
     PUT /v1/kv/, DELETE /v1/kv/, PUT /v1/session/create, PUT /v1/session/destroy/, PUT /v1/catalog/register,
     PUT /v1/catalog/deregister, PUT /v1/agent/service/register, PUT /v1/agent/service/deregister/,

@@ -179,6 +179,10 @@ extension APIRequest {
             if let revision = body["min_revision"]?.number { return ["raise the revision to \(revision)"] }
             let verb = body["overwrite"]?.isTrue == true ? "overwrite" : "import"
             return body["nodes"]?.elements.map { "\(verb) \($0["path"]?.string ?? "")" }
+        case "PUT /v1/moves":
+            let command = body["direction"] == .string("in") ? "import-zookeeper" : "export-zookeeper"
+            return ["\(command) \(body["id"]?.string ?? "") \(body["stage"]?.string ?? "")"]
+                + (body["prefixes"]?.elements.compactMap(\.string) ?? [])
         case "POST /v1/undo":
             guard body["check"]?.isTrue != true else { return ["check"] }
             return body["steps"]?.elements.map {

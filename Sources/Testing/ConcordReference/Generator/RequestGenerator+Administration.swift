@@ -9,7 +9,7 @@ extension RequestGenerator {
 
     private func secret() -> String { String(random.next(), radix: 16).padded(to: 64) }
     private func roleName() -> String { pick(["r", "r", "s", "s", "anonymous", "admin"]) }
-    private func tokenName() -> String { pick(["t", "t", "u", "u", Self.limitedToken, "admin"]) }
+    private func tokenName() -> String { pick(["t", "t", "u:1@x", "u:1@x", Self.limitedToken, "admin"]) }
 
     func initializeAccess() -> APIRequest {
         var request = APIRequest("POST", "/v1/auth/init")

@@ -90,7 +90,14 @@ extension RequestGenerator {
         PUT /v1/auth/roles/r {"rights":[{"scope":"kv","level":"read","prefix":"/a"}]}
         PUT /v1/auth/roles/r {"rights":[{"scope":"leases","level":"read","prefix":"/"}]}
         PUT /v1/auth/roles/-r {"rights":[]}
+        PUT /v1/auth/roles/@r {"rights":[]}
         PUT /v1/auth/tokens/t {"roles":[]}
+        PUT /v1/auth/tokens/t {"roles":["r"],"consul_secret":"of-another-id"}
+        PUT /v1/moves {"id":"1","run":"0","direction":"in","stage":"copying","prefixes":["/a/"]}
+        PUT /v1/moves {"id":"1","run":"1","direction":"in","stage":"copying","prefixes":["/a/","etcd:a"]}
+        PUT /v1/moves {"id":"1","run":"1","direction":"in","stage":"copying","prefixes":["consul:a"]}
+        PUT /v1/moves {"id":"1","run":"1","direction":"up","stage":"copying","prefixes":["/a/"]}
+        GET /v1/undo?prefix=/a&history
         PUT /v1/auth/tokens/t {"roles":["r"],"secret":"short"}
         PUT /v1/auth/tokens/t {"roles":["r"],"ttl":"0s"}
         PATCH /v1/auth/tokens/t {}

@@ -64,6 +64,7 @@ extension RequestGenerator {
                 family(2) { $0.invalidRequest() }, ([7, 8].contains(seed % 10) ? 25 : 0, { $0.scheduleRequest() }),
                 (seed % 20 == 9 || hasTightQuotas ? 8 : 0, { $0.capacityRequest() }),
                 (seed % 10 == 4 ? 25 : 0, { $0.undoRequest() }),
+                (seed % 10 == 3 ? 12 : 0, { $0.moveRequest() }),
                 (seed % 10 == 6 ? 30 : 0, { $0.agentRequest() }),
                 (seed % 20 == 11 ? 3 : 0, { $0.revisionRaise() }),
                 (seed % 10 == 2 ? 2 : 0, { $0.transactionThatReadsTooMuch() }),

@@ -189,6 +189,12 @@ extension RequestGenerator {
 
     func undoRequest() -> APIRequest {
         if chance(5) { return capacityRequest() }
+        if chance(5) {
+            var request = APIRequest("GET", "/v1/undo")
+            request.add("prefix", pick(["etcd:unwritten", "consul:unwritten"]))
+            flag("history", 100, of: &request, mayBeFalse: false)
+            return request
+        }
         guard chance(55) else {
             var request = APIRequest("GET", chance(85) ? "/v1/undo" : "/v1/undo/room")
             request.add("prefix", pick(["/", "/a", "/b", path()]))

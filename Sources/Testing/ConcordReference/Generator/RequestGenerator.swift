@@ -17,6 +17,8 @@ package final class RequestGenerator {
         var offset = 1
         var bearerTokens: [String] = []
         var adminToken: String?
+        /// The latest run of each move, by its id.
+        var moveRuns: [String: Int] = [:]
         var hasGuestRole = false
         var cluster: String?
         var member: String?
@@ -230,6 +232,10 @@ package final class RequestGenerator {
         if let path = document["path"]?.string, document["kind"] != nil {
             known.nodes[path] = document
             if request["sequential"] != nil { known.paths.append(path) }
+        }
+        if request.route == "PUT /v1/moves", response.status == 200, let id = request.body["id"]?.string {
+            let isEnded = request.body["stage"] == .string("ended")
+            known.moveRuns[id] = isEnded ? nil : request.body["run"]?.string.flatMap { Int($0, radix: 16) }
         }
         if request.route == "POST /v1/leases" {
             let lease = document["lease"]?.string ?? ""

@@ -58,6 +58,7 @@ extension ClusterModel {
             allows(caller, scope, level, path ?? "/")
         }
         guard request.fencingTokens.allSatisfy({ may("locks", "read", $0.lock) }) else { return false }
+        guard request.shownRun == nil || may("cluster", "admin") else { return false }
         let (path, isRead) = (request.path, request.method == "GET" || request.isHead)
         let lease = (request["lease"] ?? request.body["lease"]?.string)?.lease
         switch request.template.split(separator: "/").prefix(2).last {

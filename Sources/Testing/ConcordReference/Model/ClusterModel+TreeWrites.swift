@@ -135,6 +135,7 @@ extension ClusterModel {
         func checkCondition() throws(ModelReply) {
             try check(write.condition, of: path, showing: (original ?? nodes)[path])
         }
+        guard !isHeld(path, andBelow: write.isRecursive) else { throw .problem("guarded") }
         if case .sequential(let prefix) = write.kind {
             return try createSequential(write, prefix: prefix, original: original)
         }

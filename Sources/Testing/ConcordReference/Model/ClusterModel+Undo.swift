@@ -6,11 +6,17 @@ extension ClusterModel {
             if let reply = keepingIfNetEffectFits({ try? $0.undo(request) }) { return reply }
             return try undo(request)
         }
+        // The generator asks only for the history of keys that nobody writes.
+        guard !request.flag("history") else { throw .problem("not_found") }
         let path = request["prefix"] ?? "/"
         return request.template == "/v1/undo" ? try listForUndo(request, at: path) : room(around: path)
     }
 
     func allows(_ caller: ModelCaller, undo request: APIRequest) -> Bool {
+        if request.flag("history") {
+            let (scope, level) = request["prefix"]?.hasPrefix("etcd:") == true ? ("etcd", "read") : ("consul", "admin")
+            return allows(caller, scope, level) || allows(caller, "auth", "admin")
+        }
         guard request.method == "POST" else {
             let level = request.template == "/v1/undo/room" ? "write" : request.flag("acls") ? "admin" : "read"
             return allows(caller, "kv", level, request["prefix"] ?? "/")
@@ -29,6 +35,7 @@ extension ClusterModel {
             let path = step.key
             do throws(ModelReply) {
                 try check(request.fencingTokens, needing: locks(guarding: path, andBelow: false))
+                guard !isHeld(path) else { throw .problem("guarded") }
                 try checkACLs(ofUndo: step, at: path)
                 guard !isCheck else { continue }
                 guard index < setting("nodes_changed_max") else { throw .problem("limit_exceeded") }

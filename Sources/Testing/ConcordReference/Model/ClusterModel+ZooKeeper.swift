@@ -161,7 +161,7 @@ extension ClusterModel {
             let old = try node(path, needing: 0, caller)
             try check(version: old.attributes.valueVersion)
             guard old.childrenCount == 0 else { throw .notEmpty }
-            guard locks(guarding: path, andBelow: false).isEmpty else { throw .noAuth }
+            guard locks(guarding: path, andBelow: false).isEmpty, !isHeld(path) else { throw .noAuth }
             remove(path)
         case .setData:
             let old = try node(path, needing: 2, caller)
@@ -206,7 +206,7 @@ extension ClusterModel {
 
     private func checkStorable(_ path: String, _ value: [UInt8]?) throws(ZooKeeperFailure) {
         // The protocol has no place for a fencing token.
-        guard locks(guarding: path, andBelow: false).isEmpty else { throw .noAuth }
+        guard locks(guarding: path, andBelow: false).isEmpty, !isHeld(path) else { throw .noAuth }
         guard (try? checkSize(of: path, value)) != nil else { throw .badArguments }
         guard nodes[path] != nil || quotasAllow(creating: [path]) else { throw .overQuota }
         guard nodes[path] != nil || (try? checkRoom(forNodes: 1)) != nil else { throw .noSpace }

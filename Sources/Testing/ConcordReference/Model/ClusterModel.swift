@@ -24,6 +24,8 @@ struct ClusterModel {
     var access = Access()
     /// The limits of each prefix, as they were sent.
     var quotas: [String: JSON] = [:]
+    /// By their ids.
+    var moves: [Int: ModelMove] = [:]
     /// For the prefixes that limit their writes.
     var debts: [String: WriteDebt] = [:]
     /// Is set while a write runs whose net effect is judged afterwards.
@@ -33,6 +35,8 @@ struct ClusterModel {
     var command: LoggedCommand?
     /// The caller of the request that is being served.
     private(set) var writer: ModelCaller?
+    /// The run in its `Concord-Move`.
+    private(set) var shownRun: Int?
     /// The second that the answering member's wall clock shows, in milliseconds, if the response is known.
     var responseDate: Int?
     /// What the next revision will contain.
@@ -72,9 +76,11 @@ struct ClusterModel {
     mutating func serve(_ request: APIRequest) -> ModelReply {
         var changed = self
         changed.writer = caller(of: request)
+        changed.shownRun = request.shownRun
         var reply: ModelReply
         do {
             reply = try changed.route(request)
+            changed.shownRun = nil
             self = changed
         } catch {
             reply = error
@@ -85,6 +91,12 @@ struct ClusterModel {
 
     private mutating func route(_ request: APIRequest) throws(ModelReply) -> ModelReply {
         let family = request.template.split(separator: "/").prefix(2).last ?? ""
+        try checkShownRun()
+        if family == "import",
+            request.body["nodes"]?.elements.contains(where: { isHeld($0["path"]?.string ?? "") }) == true
+        {
+            throw .problem("guarded")
+        }
         if !["kv", "guards"].contains(family) { try check(request.fencingTokens, needing: []) }
         return switch family {
         case "kv": request.method == "GET" || request.isHead ? try readTree(request) : try writeTree(request)
@@ -100,6 +112,7 @@ struct ClusterModel {
         case "topics": try serveTopics(request)
         case "auth": try serveAccess(request)
         case "usage", "quotas": try serveCapacity(request)
+        case "moves": try serveMoves(request)
         case "watch": ModelReply.stream
         default: try serveCluster(request)
         }

@@ -9,7 +9,9 @@ struct Retries {
 
         init(of request: APIRequest, _ model: ClusterModel) {
             if model.access.isEnabled { token = request.isLocal ? "" : model.caller(of: request)?.id }
-            isAdministration = ["/v1/auth", "/v1/cluster", "/v1/quotas"].contains { request.template.hasPrefix($0) }
+            isAdministration = ["/v1/auth", "/v1/cluster", "/v1/quotas", "/v1/moves"].contains {
+                request.template.hasPrefix($0)
+            }
         }
 
         /// Beyond the limit, a payer may hold half of it, and four times what stays free of the margin.

@@ -20,7 +20,10 @@ extension ConsulScenario {
         let grants: [String]
 
         static let admin = Caller(named: "admin", grants: [""])
-        static let viewer = Caller(named: "viewer", grants: ["consul:read:", "leases:read", "services:read:/"])
+        /// It has come from Consul, where a secret may be any text.
+        static let viewer = Caller(
+            id: TokenText.id(ofConsulSecret: ArraySlice("viewer-secret".utf8)), token: "viewer-secret",
+            grants: ["consul:read:", "leases:read", "services:read:/"])
         static let idle = Caller(named: "idle", grants: [])
         static let app = Caller(
             named: "app",

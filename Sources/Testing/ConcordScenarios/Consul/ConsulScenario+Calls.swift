@@ -25,7 +25,8 @@ extension ConsulScenario {
         "GET": """
         kv/ session/info/ session/list session/node/ health/service/ health/checks/ health/node/ health/state/ \
         catalog/services catalog/service/ catalog/nodes catalog/node/ catalog/datacenters agent/service/ \
-        agent/services agent/checks agent/self agent/members status/leader status/peers catalog/node-services/
+        agent/services agent/checks agent/self agent/members status/leader status/peers catalog/node-services/ \
+        concord/move
         """,
         "PUT": """
         kv/ txn session/create session/renew/ session/destroy/ catalog/register catalog/deregister \

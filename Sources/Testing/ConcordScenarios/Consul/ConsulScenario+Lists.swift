@@ -318,6 +318,10 @@ extension ConsulScenario {
             try authorize(caller, ["*"])
             return answer
         }
+        // An agent asks this for callers of whose rights it knows nothing.
+        if chance(20) {
+            try call(Request("GET concord/move")) { _ in Answer.ok.adding("concord-move: none", "concord-move-to: ") }
+        }
     }
 
     /// A member's node keeps its name at another address, which only the leader can record.

@@ -128,6 +128,7 @@ import Testing
         "DELETE /v1/cluster/change": [Sample("", status: 409)],
         "PUT /v1/cluster/settings": [#" {"settings":{"clients_max":5}}"#],
         "PUT /v1/cluster/backup": [#" {"every":"1h"}"#],
+        "PUT /v1/moves": [#" {"id":"1","run":"1","direction":"in","stage":"copying","prefixes":["/m/"]}"#],
         "GET /v1/snapshot": ["", "?consistency=local"],
         "PUT /v1/auth/roles/{name}": [#" {"rights":[]}"#],
         "PUT /v1/auth/tokens/{id}": [#"-new {"roles":["admin"]}"#],
@@ -139,7 +140,7 @@ import Testing
         "GET /v1/leases", "GET /v1/leases/{id}", "DELETE /v1/leases/{id}", "POST /v1/leases/{id}/keepalive",
         "POST /v1/leases/{id}/evict",
         "DELETE /v1/topics/{name}", "GET /v1/cluster", "GET /v1/cluster/settings", "GET /v1/status", "GET /metrics",
-        "GET /v1/quotas", "GET /v1/doctor", "GET /v1/activity",
+        "GET /v1/quotas", "GET /v1/doctor", "GET /v1/activity", "GET /v1/moves",
         "GET /v1/auth/roles", "GET /v1/auth/roles/{name}", "DELETE /v1/auth/roles/{name}", "GET /v1/auth/tokens",
         "GET /v1/auth/tokens/{id}", "DELETE /v1/auth/tokens/{id}", "POST /v1/auth/tokens/{id}/rotate",
     ]

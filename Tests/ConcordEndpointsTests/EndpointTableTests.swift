@@ -23,6 +23,8 @@ import Testing
             return ("DELETE \(path)?lease=\(EndpointTableTests.lease)", "")
         case (.post, "/v1/txn"), (.post, "/v1/topics/{name}"): return ("POST \(path)", "{}")
         case (.put, "/v1/cluster/backup"): return ("PUT \(path)", #"{"every":"1h"}"#)
+        case (.put, "/v1/moves"):
+            return ("PUT \(path)", #"{"id":"1","run":"1","direction":"in","stage":"copying","prefixes":["/m/"]}"#)
         case (.put, "/v1/quotas"): return ("PUT \(path)?prefix=/a/", #"{"keys":1}"#)
         case (.delete, "/v1/quotas"): return ("DELETE \(path)?prefix=/a/", "")
         case (.post, "/v1/undo"): return ("POST \(path)", #"{"steps":[{"op":"put","key":"/a","value":""}]}"#)

@@ -15,12 +15,16 @@ import Testing
         let nodes = Mutex(["/": ImportedNode(key: .root, value: nil)])
         /// The paths in the order of their writes.
         let writes = Mutex<[String]>([])
+        let revision = Atomic<UInt64>(0)
+        let mayRaise = Atomic(true)
 
         func send(_ request: TransportRequest, to endpoint: ConcordEndpoint, timeout: Duration) async -> TransportReply
         {
-            if request.target.contains(".concord-copy") { return reply(404, Problem(.notFound, "no such node")) }
-            if request.target.contains("?children") {
-                return reply(200, ListingDocument(path: "/", revision: 1, nodes: []))
+            let body = String(decoding: request.body ?? [], as: UTF8.self)
+            if let least = body.firstMatch(of: /"min_revision":(\d+)/).flatMap({ UInt64($0.1) }) {
+                guard mayRaise.load(ordering: .relaxed) else { return reply(403, Problem(.forbidden, "refused")) }
+                revision.store(least, ordering: .relaxed)
+                return reply(200, ImportDocument(revision: least, importedCount: 0))
             }
             guard let parsed = try? ParsedImport(request.body ?? []) else {
                 return reply(200, SettingsDocument(settings: ["value_bytes_max": 100, "nodes_changed_max": 8]))
@@ -80,7 +84,7 @@ import Testing
         ]
         for number in 0..<20 { nodes["/a/\(number)"] = Node(value: [0xFF, UInt8(number)]) }
         nodes["/a"]?.extraNames = [[UInt8]("vanished".utf8)]
-        let run = try await run(nodes, ["--in-flight", window])
+        let run = try await run(nodes, ["--in-flight", window, "--force"])
         #expect(run.code == .success, "\(run.errorOutput)")
         #expect(["nodes", "ephemeral", "vanished", "unmatched_acls"].map { run.json[$0] as? Int } == [23, 1, 1, 1])
         #expect(run.json["source_changed"] as? Bool == false && run.errorOutput.contains("sasl or x509"))
@@ -106,6 +110,35 @@ import Testing
         #expect(skipped(run) == Set(bad.keys).union(["/good/", "/good/.", "/good/a/b", "/good/\u{FFFD}"]))
         #expect(run.errorOutput.contains("value_bytes_max (100); anything below it is skipped too"))
         #expect(target.writes.withLock { Set($0) } == (isDryRun ? [] : ["/", "/good"]))
+    }
+
+    @Test func `a session that still owns a node is named, and the rest is copied`() async throws {
+        let nodes = ["/a": Node(), "/a/lock": Node(owner: 0x5E)]
+        #expect(try await run(nodes, ["--dry-run"]).code == .success)
+        let held = try await run(nodes)
+        #expect(held.code == .partial && held.errorOutput.contains("0x5e owns /a/lock"), "\(held.errorOutput)")
+        #expect(target["/a"] != nil && target["/a/lock"] == nil)
+    }
+
+    @Test func `the revision rises above the zxid before the first write, unless that is waived`() async throws {
+        target.mayRaise.store(false, ordering: .relaxed)
+        let refused = try await run(["/a": Node()])
+        #expect(refused.code != .success && refused.errorOutput.contains("--allow-lower-revisions"))
+        #expect(target.writes.withLock { $0.isEmpty })
+        #expect(try await run(["/a": Node()], ["--dry-run"]).code == .success)
+        #expect(try await run(["/a": Node()], ["--allow-lower-revisions"]).code == .success)
+        target.mayRaise.store(true, ordering: .relaxed)
+        #expect(try await run(["/b": Node()]).code == .success)
+        let revision = target.revision.load(ordering: .relaxed)
+        #expect(revision > 7)
+    }
+
+    @Test func `a path in the connection string comes before PATH`() async throws {
+        let source = try MockEnsemble(["/kafka": Node(), "/kafka/a": Node(), "/kafka/b": Node(), "/a": Node()])
+        defer { source.stop() }
+        let run = await ToolRun.run(["import-zookeeper", source.address + "/kafka", "/a"], on: target)
+        #expect(run.code == .success && target["/kafka/a"] != nil, "\(run.errorOutput)")
+        #expect(target["/kafka/b"] == nil && target["/a"] == nil)
     }
 
     @Test func `credentials come from a file or the environment`() async throws {

@@ -88,17 +88,20 @@ import Testing
     }
 
     @Test func `the switches shorten a principal as ZooKeeper's do, but not that of a foreign realm`() {
-        func identities(_ client: String, local: String? = nil) -> [String] {
+        func identities(_ client: String, local: String? = nil, usesRules: Bool = true) -> [String] {
             let names = KerberosNames(
                 client: Array(client.utf8), service: Array("zookeeper/a@HOME".utf8), local: local.map { Array($0.utf8) }
             )
             return [(false, false), (true, false), (false, true), (true, true)].map {
-                String(decoding: names.identity(dropsHost: $0, dropsRealm: $1), as: UTF8.self)
+                String(
+                    decoding: names.identity(dropsHost: $0, dropsRealm: $1, usesLocalRules: usesRules), as: UTF8.self)
             }
         }
         #expect(identities("hbase/rs1@HOME") == ["hbase/rs1@HOME", "hbase@HOME", "hbase/rs1", "hbase"])
         #expect(identities("ann@HOME") == ["ann@HOME", "ann@HOME", "ann", "ann"])
         #expect(identities("nn/n1@AWAY", local: "hdfs") == ["hdfs/n1@AWAY", "hdfs@AWAY", "hdfs/n1", "hdfs"])
+        #expect(Set(identities("nn/n1@AWAY", local: "hdfs", usesRules: false)) == ["nn/n1@AWAY"])
+        #expect(identities("nn/n1@HOME", local: "hdfs", usesRules: false) == ["nn/n1@HOME", "nn@HOME", "nn/n1", "nn"])
         for whole in ["hbase@AWAY", #"hbase\@HOME@AWAY"#, #"hbase\/x@HOME"#, "hbase/a/b@HOME", "hbase"] {
             #expect(Set(identities(whole)) == [whole])
         }

@@ -442,7 +442,7 @@ let package = Package(
         tests("ConcordSmokeTests", ["ConcordLinux", "ConcordBytes", "concordd", "concord"]),
         tests("ConcordToolTests", ["ConcordTool", "ConcordScripted", "ConcordEndpoints"]),
         tests("ConcordDeployTests", ["ConcordDeploy"]),
-        tests("ConcordCopyTests", ["ConcordCopy", "ConcordScripted"]),
+        tests("ConcordCopyTests", ["ConcordCopy", "ConcordScripted", "ConcordState"]),
         tests("ConcordCommandLineTests", ["ConcordCommandLine"]),
         tests(
             "ConcordBenchTests",

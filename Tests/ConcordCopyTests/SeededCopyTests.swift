@@ -10,8 +10,8 @@ import Testing
     @Test(arguments: seeds) func `an import ends with the keys, revisions and leases of its source`(seed: UInt64) throws
     {
         let world = CopyWorld(seed: seed, fromConcord: seed % 4 == 0, toConcord: true)
-        let position = try move(in: world, isFenced: false) {
-            EtcdImportTarget(world.targetLink, from: $0)
+        let position = try move(in: world) {
+            world.importer(.follow)
         } check: {
             #expect(world.target.keys == world.source.keys(at: $0))
         }
@@ -24,8 +24,8 @@ import Testing
         let world = CopyWorld(seed: seed, fromConcord: true, toConcord: false)
         world.target.revision = 1_000_000
         world.target.operationsMax = seed % 2 == 0 ? 128 : 5
-        try move(in: world, isFenced: true) {
-            EtcdWriteTarget(world.targetLink, from: $0, needsRisingRevisions: true)
+        try move(in: world) {
+            world.exporter(.follow, needsRisingRevisions: true)
         } check: { position in
             #expect(contents(world.target.keys) == contents(world.source.keys(at: position)))
             #expect(world.target.keys.values.allSatisfy { $0.created > position })
@@ -36,8 +36,8 @@ import Testing
         let world = CopyWorld(seed: seed, fromConcord: false, toConcord: true)
         world.target.commit(puts: ["/", "/0", "/00", "/1/7", "/20", "z"].map { ModelEtcd.entry($0, "first") })
         let first = contents(world.target.keys)
-        try move(in: world, prefixes: ["/2/", "/0/", "/0/1"], isFenced: true) {
-            EtcdWriteTarget(world.targetLink, from: $0, needsRisingRevisions: false)
+        try move(in: world, isWhole: false) {
+            world.importer(.follow, prefixes: ["/2/", "/0/", "/0/1"])
         } check: { position in
             let moved = world.source.keys(at: position).filter { !$0.value.key.starts(with: "/1/".utf8) }
             #expect(contents(world.target.keys) == first.union(contents(moved)))
@@ -48,16 +48,10 @@ import Testing
         Set(keys.values.map { "\(String(decoding: $0.key + [0x3D] + $0.value, as: UTF8.self)) \($0.lease)" })
     }
 
-    /// - Parameter isFenced: whether the target bears a call that arrives after a restart or the operator's word.
     /// - Returns: the final position.
-    @discardableResult private func move<Target: CopyTarget>(
-        in world: CopyWorld, prefixes: [String] = [], isFenced: Bool, to target: (EtcdSource) -> Target,
-        check: (UInt64) -> Void
-    ) throws -> UInt64 where Target.Entry == EtcdKeyValue {
-        func start() -> Copier<EtcdSource, Target> {
-            let source = world.source(prefixes: prefixes)
-            return Copier(from: source, to: target(source), goal: .follow)
-        }
+    @discardableResult private func move<Process: CopyProcess>(
+        in world: CopyWorld, isWhole: Bool = true, start: () -> Process, check: (UInt64) -> Void
+    ) throws -> UInt64 {
         for _ in 0..<world.random.below(150) { world.write() }
         world.hasWriters = true
         world.hasFaults = true
@@ -66,7 +60,6 @@ import Testing
         var copier = start()
         for _ in 0..<world.random.below(3) {
             try world.run(&copier, steps: Int(world.random.below(60)))
-            if !isFenced { world.deliverDelayed() }
             for _ in 0..<world.random.below(30) { world.moveOn() }
             copier = start()
         }
@@ -76,18 +69,16 @@ import Testing
 
         world.hasWriters = false
         world.hasStalls = false
-        world.hasDelays = isFenced
-        if !isFenced { world.deliverDelayed() }
         copier.goal = .finish
         let ends = try world.run(&copier)
         try #require(ends)
         let position = copier.progress.position
         world.deliverDelayed()
-        if prefixes.isEmpty { #expect(position >= world.lastWrite) }
+        if isWhole { #expect(position >= world.lastWrite) }
         check(position)
 
         world.hasFaults = false
-        let hasLateWriter = try copier.close()
+        let hasLateWriter = try copier.close().lateWrites != nil
         #expect(!hasLateWriter || world.source.compacted > position)
         for (id, lease) in world.source.leases { #expect(world.target.leases[id]?.seconds == lease.seconds) }
         return position

@@ -3,61 +3,70 @@ import ConcordCopy
 import ConcordEtcd
 import ConcordModel
 
-/// Two clusters, the programs that use the source, and the faults between them and the copier.
-final class CopyWorld {
+/// Two clusters that speak etcd's protocol, a writer at the source, and the copiers as the commands assemble them.
+class CopyWorld: ModelWorld {
     let source: ModelEtcd
     let target: ModelEtcd
-    var random: SeededRandom
     var hasWriters = false
-    var hasFaults = false
-    /// Whether a failed call may arrive later, and whether the copier may stand still for seconds.
-    var hasDelays = false
-    var hasStalls = false
     var carriesStreams = true
-    var callsCount = 0
-    private(set) var now: UInt64 = 0
     /// The source's revision after the last change that was no expiry.
     private(set) var lastWrite: UInt64 = 0
-    private var delayed: [(call: RemoteCall, model: ModelEtcd)] = []
     private var lastLease: Int64 = 0
 
     init(seed: UInt64, fromConcord: Bool, toConcord: Bool) {
-        random = SeededRandom(seed: seed)
         source = ModelEtcd(cluster: 1, isConcord: fromConcord)
         target = ModelEtcd(cluster: 2, isConcord: toConcord)
+        super.init(seed: seed)
     }
 
-    func source(prefixes: [String] = []) -> EtcdSource {
-        EtcdSource(ModelLink(to: source, in: self), scope: KeyScope(prefixes: prefixes.map { Array($0.utf8) }))
+    func source(prefixes: [String] = [], at model: ModelEtcd? = nil) -> EtcdSource {
+        EtcdSource(ModelLink(to: model ?? source, in: self), scope: Self.scope(prefixes))
     }
+
+    static func scope(_ prefixes: [String]) -> KeyScope { KeyScope(prefixes: prefixes.map { Array($0.utf8) }) }
 
     var targetLink: ModelLink { ModelLink(to: target, in: self) }
 
-    func strikes() -> Bool { hasFaults && random.chance(percent: 3) }
-
-    func delay(_ call: RemoteCall, to model: ModelEtcd) {
-        if hasDelays { delayed.append((call, model)) }
+    func importer(_ goal: CopyGoal, from model: ModelEtcd? = nil) -> Copier<EtcdSource, EtcdImportTarget> {
+        let source = source(at: model)
+        let claim = target.claim(.inward, of: Self.scope([]).prefixes, in: self)
+        return copier(from: source, to: EtcdImportTarget(targetLink, from: source, claim), goal: goal)
     }
 
-    func deliverDelayed() {
-        for (call, model) in exchange(&delayed, with: []) { _ = model.answer(call) }
+    func importer(_ goal: CopyGoal, prefixes: [String]) -> Copier<EtcdSource, EtcdWriteTarget> {
+        let source = source(prefixes: prefixes)
+        let claim = target.claim(.inward, of: Self.scope(prefixes).prefixes, in: self)
+        let keeper = ClaimedPrefixes(targetLink, from: source, claim)
+        return copier(from: source, to: EtcdWriteTarget(targetLink, from: source, guardedBy: keeper), goal: goal)
     }
 
-    func wait(_ milliseconds: UInt64) {
-        now += milliseconds
+    func exporter(
+        _ goal: CopyGoal, from model: ModelEtcd? = nil, needsRisingRevisions: Bool = false, overwrites: Bool = false
+    ) -> Copier<EtcdSource, EtcdWriteTarget> {
+        let closer = ClusterFence((model ?? source).claim(.outward, of: Self.scope([]).prefixes, in: self))
+        let source = source(at: model)
+        let keeper = EtcdMarker(
+            targetLink, from: source, needsRisingRevisions: needsRisingRevisions, overwrites: overwrites)
+        let target = EtcdWriteTarget(targetLink, from: source, guardedBy: keeper)
+        return copier(from: source, to: target, closer: closer, goal: goal)
+    }
+
+    private func copier<Target: CopyTarget>(
+        from source: EtcdSource, to target: Target, closer: ClusterFence? = nil, goal: CopyGoal
+    ) -> Copier<EtcdSource, Target> where Target.Entry == EtcdKeyValue {
+        let fence = EtcdFence(of: source, target: targetLink, closer: closer, endsLeases: true)
+        return Copier(from: source, to: target, fence: fence, goal: goal)
+    }
+
+    override func expire() {
         for model in [source, target] {
             model.now = now
             model.expire()
         }
     }
 
-    func moveOn() {
-        wait(random.below(30))
-        if hasStalls, random.below(100) == 0 { wait(4000) }
-        if !delayed.isEmpty, random.chance(percent: 2) {
-            let (call, model) = delayed.remove(at: Int(random.below(UInt64(delayed.count))))
-            _ = model.answer(call)
-        }
+    override func moveOn() {
+        super.moveOn()
         if hasWriters, random.chance(percent: 50) { write() }
         if source.isConcord, random.chance(percent: 20) { source.revision += 1 }
         guard hasFaults, random.below(150) == 0 else { return }
@@ -82,25 +91,5 @@ final class CopyWorld {
             source.commit(puts: keys.map { ModelEtcd.entry($0, "\(random.below(3))", lease: lease) })
         }
         lastWrite = source.revision
-    }
-
-    /// Takes steps as the command does, until the copy is done or the condition holds.
-    /// - Returns: false if neither has happened after that many steps.
-    @discardableResult func run<Target>(
-        _ copier: inout Copier<EtcdSource, Target>, steps: Int = 5000,
-        until condition: (CopyProgress) -> Bool = { _ in false }
-    ) throws(CopyFailure) -> Bool {
-        for _ in 0..<steps {
-            if condition(copier.progress) { return true }
-            do {
-                let outcome = try copier.step(now: now)
-                if outcome == .done { return true }
-                if outcome == .idle { wait(100) }
-            } catch {
-                guard case .unavailable = error else { throw error }
-                wait(200)
-            }
-        }
-        return false
     }
 }

@@ -2,9 +2,10 @@ import ConcordCopy
 import ConcordEtcd
 import ConcordHTTP2
 import ConcordModel
+import ConcordState
 
 /// An etcd, or the etcd side of a Concord cluster, with the faults of old releases of etcd.
-final class ModelEtcd {
+final class ModelEtcd: ModelServer {
     typealias Answer = Result<RemoteReply, GRPCStatus>
 
     struct Lease {
@@ -12,9 +13,9 @@ final class ModelEtcd {
         var deadline: UInt64
     }
 
-    let cluster: UInt64
-    let isConcord: Bool
-    var now: UInt64 = 0
+    private(set) var cluster: UInt64
+    var hasUsers = false
+    private(set) var alarms: Set<UInt64> = []
     var revision: UInt64 = 1
     var compacted: UInt64 = 0
     var operationsMax = 128
@@ -25,7 +26,30 @@ final class ModelEtcd {
 
     init(cluster: UInt64, isConcord: Bool) {
         self.cluster = cluster
-        self.isConcord = isConcord
+        super.init(isConcord: isConcord)
+    }
+
+    override func raiseRevision(to least: UInt64) { revision = max(revision, least) }
+
+    override func changeLeader() {
+        super.changeLeader()
+        for (id, lease) in leases { grant(id, seconds: lease.seconds) }
+    }
+
+    /// The id of an etcd follows from its configuration, and so survives.
+    override func wipe() {
+        super.wipe()
+        if isConcord { cluster += 100 }
+        revision = 1
+        compacted = 0
+        keys = [:]
+        leases = [:]
+        events = []
+        alarms = []
+    }
+
+    override func perform(_ operation: MoveOperation) -> MoveRule? {
+        isImporting && !operation.move.holdsKeys ? .needsAbandon : super.perform(operation)
     }
 
     static func entry(_ key: String, _ value: String = "", lease: Int64 = 0) -> EtcdKeyValue {
@@ -71,16 +95,39 @@ final class ModelEtcd {
     }
 
     func expire() {
-        guard !isImporting else { return }
+        guard !isImporting, !alarms.contains(RemoteAlarm.corrupt) else { return }
         for id in leases.filter({ $0.value.deadline <= now }).keys.sorted() { revoke(id) }
     }
 
-    func answer(_ call: RemoteCall) -> Answer {
+    func answer(_ call: RemoteCall, showing run: UInt64 = 0) -> Answer {
         var reply = RemoteReply()
-        if let status = perform(call, &reply) { return .failure(status) }
+        if let status = refusal(of: call, showing: run) ?? perform(call, &reply) { return .failure(status) }
+        reply.term = term
         reply.cluster = cluster
         reply.revision = revision
         return .success(reply)
+    }
+
+    /// Applies the alarms and the moves.
+    private func refusal(of call: RemoteCall, showing run: UInt64) -> GRPCStatus? {
+        var rule: MoveRule?
+        var needsSpace = false
+        switch call {
+        case .write(let puts, let deletes, _, _):
+            let names = puts.map(\.stored) + deletes.map { Key(EtcdRange.stored($0)) }
+            rule = check(run: run) { move in names.contains { move.contains($0) } }
+            needsSpace = !puts.isEmpty
+        case .grant:
+            rule = check(run: run) { $0.isWhole }
+            needsSpace = true
+        case .importStep: rule = check(run: run) { _ in true }
+        case .revoke: break
+        default: return nil
+        }
+        if alarms.contains(RemoteAlarm.corrupt) || needsSpace && alarms.contains(RemoteAlarm.noSpace) {
+            return GRPCStatus(.resourceExhausted, "etcdserver: an alarm is raised")
+        }
+        return rule.map { GRPCStatus(.failedPrecondition, $0.text) }
     }
 
     private func perform(_ call: RemoteCall, _ reply: inout RemoteReply) -> GRPCStatus? {
@@ -111,7 +158,12 @@ final class ModelEtcd {
             reply.leases = ids.map { EtcdImport.Lease(id: $0, seconds: leases[$0]?.seconds ?? 0) }
         case .describeLease(let id, let withKeys):
             reply.leases = [EtcdImport.Lease(id: id, seconds: leases[id]?.seconds ?? 0)]
+            reply.secondsLeft = leases[id].map { Int64($0.deadline - min($0.deadline, now)) / 1000 } ?? -1
             if withKeys { reply.leasedKeys = keys.values.filter { $0.lease == id }.map(\.key) }
+        case .alarm(let alarm):
+            if let alarm { alarms.insert(alarm.kind) }
+            reply.alarms = alarms.sorted().map { RemoteAlarm(member: 1, kind: $0) }
+        case .access: reply.succeeded = hasUsers
         case .authenticate, .watch: return GRPCStatus(.unimplemented)
         }
         return nil
@@ -152,6 +204,19 @@ final class ModelEtcd {
         revision = max(revision, step.finalRevision + 1)
         for (id, lease) in leases { grant(id, seconds: lease.seconds) }
         isImporting = false
+        finishMove(at: step.finalRevision)
         return nil
+    }
+
+    /// The last step of an import finishes its move, and keeps the run. The table needs two reports for that.
+    private func finishMove(at position: UInt64) {
+        guard var move = moves.all.first(where: \.holdsKeys) else { return }
+        let run = move.run
+        move.stage = .finished
+        move.position = position
+        for (new, old) in [(run + 1, run), (run, run + 1)] {
+            move.run = new
+            _ = perform(MoveOperation(move, replaces: old))
+        }
     }
 }

@@ -9,6 +9,7 @@ final class ModelLink: RemoteEtcd {
     let name: String
     private let model: ModelEtcd
     private unowned let world: CopyWorld
+    private var watchedTerm: UInt64 = 0
     /// The next revision of the watch, whether it has caught up once, and whether it owes a progress notification.
     private var watch: (next: UInt64, isSynced: Bool, owesProgress: Bool)?
     private var unread: [RemoteReply] = []
@@ -19,24 +20,16 @@ final class ModelLink: RemoteEtcd {
         self.world = world
     }
 
-    func send(_ calls: [RemoteCall]) throws(CopyFailure) -> [ModelEtcd.Answer] {
-        guard !calls.isEmpty else { return [] }
-        world.moveOn()
-        world.callsCount += calls.count
-        guard world.strikes() else { return calls.map(model.answer) }
-        for call in calls {
-            switch world.random.below(3) {
-            case 0: _ = model.answer(call)
-            case 1: world.delay(call, to: model)
-            default: break
-            }
+    func send(_ calls: [RemoteCall], showing run: UInt64) throws(CopyFailure) -> [ModelEtcd.Answer] {
+        do { return try world.carry(calls, to: model) { [model] in model.answer($0, showing: run) } } catch {
+            throw lost()
         }
-        throw lost()
     }
 
     func startWatch(_ call: RemoteCall) -> Bool {
         guard world.carriesStreams, case .watch(let revision, let asksForProgress) = call else { return false }
         watch = (revision, false, asksForProgress)
+        watchedTerm = model.term
         unread = []
         // A progress notification of an old etcd overtakes the events.
         if asksForProgress, !model.isConcord { unread = [reply()] }
@@ -45,8 +38,8 @@ final class ModelLink: RemoteEtcd {
 
     func nextWatchReply() throws(CopyFailure) -> RemoteReply? {
         world.moveOn()
-        if world.strikes() { throw lost() }
-        guard let (next, isSynced, owesProgress) = watch else { return nil }
+        if world.strikes() || world.now < model.downUntil { throw lost() }
+        guard let (next, isSynced, owesProgress) = watch, watchedTerm == model.term else { return nil }
         if !unread.isEmpty { return unread.removeFirst() }
         var reply = reply()
         guard isSynced || next >= model.compacted else {

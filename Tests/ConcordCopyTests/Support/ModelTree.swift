@@ -7,6 +7,7 @@ final class ModelTree {
         var contents: ImportedNode
         var stamp: NodeStamp
         var isEphemeral = false
+        var version: Int32 = 0
     }
 
     /// Nobody may read a node that has this ACL.
@@ -17,6 +18,7 @@ final class ModelTree {
     var notices: [NodeNotice] = []
     /// The nodes that have been read in full.
     var readsCount = 0
+    private var isInMulti = false
 
     init() {
         let stamp = NodeStamp(created: 0, modified: 0, aclVersion: 0, listed: 0)
@@ -32,12 +34,13 @@ final class ModelTree {
 
     func children(of key: Key) -> [Key] { nodes.keys.filter { $0.parent == key }.sorted() }
 
-    @discardableResult func create(_ contents: ImportedNode, isEphemeral: Bool = false) -> Bool {
+    @discardableResult func create(_ contents: ImportedNode, isEphemeral: Bool = false, owner: Int64 = 0) -> Bool {
         guard nodes[contents.key] == nil, let parent = contents.key.parent, nodes[parent]?.isEphemeral == false else {
             return false
         }
-        zxid += 1
-        let stamp = NodeStamp(created: zxid, modified: zxid, aclVersion: 0, listed: zxid)
+        advance()
+        var stamp = NodeStamp(created: zxid, modified: zxid, aclVersion: 0, listed: zxid)
+        stamp.owner = owner
         nodes[contents.key] = Node(contents: contents, stamp: stamp, isEphemeral: isEphemeral)
         nodes[parent]?.contents.nextSequence += 1
         nodes[parent]?.stamp.listed = zxid
@@ -50,30 +53,42 @@ final class ModelTree {
         guard let parent = key.parent, children(of: key).isEmpty, nodes.removeValue(forKey: key) != nil else {
             return false
         }
-        zxid += 1
+        advance()
         nodes[parent]?.stamp.listed = zxid
         notices.append(NodeNotice(.deleted, key))
         return true
     }
 
     func set(_ key: Key, value: [UInt8]?) {
-        zxid += 1
+        advance()
         nodes[key]?.contents.value = value
         nodes[key]?.stamp.modified = zxid
+        nodes[key]?.version += 1
         if nodes[key] != nil { notices.append(NodeNotice(.changed, key)) }
     }
 
     func set(_ key: Key, acl: ACL) {
-        zxid += 1
+        advance()
         nodes[key]?.contents.acl = acl
         nodes[key]?.stamp.aclVersion += 1
     }
 
     func raiseSequence(of key: Key, by count: UInt64) {
-        zxid += 1
+        advance()
         nodes[key]?.contents.nextSequence += count
         nodes[key]?.stamp.listed = zxid
     }
+
+    /// Makes changes at one zxid, and takes them back unless the body returns true.
+    func multi(_ body: () -> Bool) {
+        let before = (nodes, notices)
+        advance()
+        isInMulti = true
+        if !body() { (nodes, notices) = before }
+        isInMulti = false
+    }
+
+    private func advance() { if !isInMulti { zxid += 1 } }
 
     func read(_ visit: NodeVisit) -> NodeReading {
         readsCount += 1

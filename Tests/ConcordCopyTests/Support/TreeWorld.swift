@@ -25,7 +25,10 @@ final class TreeWorld {
     func start() -> Copier {
         isWatching = false
         isTargetWatched = false
-        return TreeCopier(from: Source(world: self), to: Target(world: self)) { _, _ in }
+        return TreeCopier(
+            from: Source(world: self), top: .root, to: Target(world: self),
+            fence: OpenSource(because: "it has no switch")
+        ) { _, _ in }
     }
 
     /// - Returns: whether the copy has finished, or met the condition.
@@ -117,7 +120,7 @@ final class TreeWorld {
         let hasAdoptedNodes = false
 
         func begin(at position: UInt64, children: [Key]) throws(CopyFailure) { try world.call(toSource: false) }
-        func outrun(_ position: UInt64) { world.target.zxid = max(world.target.zxid, Int64(position)) }
+        func tend(now: UInt64, position: UInt64) { world.target.zxid = max(world.target.zxid, Int64(position)) }
         func misfit(_ node: ImportedNode) -> String? { nil }
         func isCopy(_ held: ImportedNode, of wanted: ImportedNode) -> Bool {
             held.value == wanted.value && held.acl == wanted.acl

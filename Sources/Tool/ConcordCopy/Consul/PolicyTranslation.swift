@@ -86,9 +86,10 @@ package struct PolicyTranslation {
             granted[selector] = level
             rights.append("services:\(level):/\(text)/")
         }
-        // Without a right on nodes, Consul shows no instance either.
+        // Without a right on any node, Consul shows no instance either.
+        let seesNodes = sorted("node").contains { $0.value > .deny }
         lose(
-            "service", above: { max(whole, granted[$0] ?? .deny, nodes == .deny ? .read : .deny) },
+            "service", above: { max(whole, granted[$0] ?? .deny, seesNodes ? .deny : .read) },
             "a right covers one service, or all of them and all nodes; only those that exist now are covered")
     }
 

@@ -9,6 +9,8 @@ struct LeaseSightings {
         var renewedAt: Int64
         /// A new leader gives every lease its whole TTL again.
         var term: UInt64
+        /// How much later that may have been, since the time of a look is that of the start of its step.
+        var slack: Int64 = 0
         var isRenewed = false
         var example: Key?
         var hasKeysOutside = false
@@ -24,6 +26,8 @@ struct LeaseSightings {
     private var renewed: Set<Int64> = []
     private var list = LeaseList()
     private var lookedAt: UInt64?
+    /// The start of the current step, and the leases that it has looked at.
+    private var step: (at: UInt64, ids: [Int64]) = (0, [])
 
     init(_ source: EtcdSource) { self.source = source }
 
@@ -31,6 +35,8 @@ struct LeaseSightings {
 
     /// A long lease shows its renewal only against an earlier sighting.
     mutating func lookAtNewLeases(now: UInt64) throws(CopyFailure) {
+        for id in step.ids { known[id]?.slack = Int64(now) - Int64(step.at) }
+        step = (now, [])
         var list = list
         let ids = Set(list.isDue(now: now) ? Array(known.keys) : [])
         try list.update(from: source, now: now, isLast: false, isMissing: { !ids.contains($0) }) {
@@ -90,7 +96,8 @@ struct LeaseSightings {
             let renewedAt = Int64(now) - (seconds - min(seconds, reply.secondsLeft + 1)) * 1000
             var lease = Sighting(seconds: seconds, renewedAt: renewedAt, term: reply.term)
             if let old = known[id] {
-                lease.isRenewed = old.isRenewed || old.term == lease.term && renewedAt > old.renewedAt + 1500
+                lease.isRenewed =
+                    old.isRenewed || old.term == lease.term && renewedAt > old.renewedAt + old.slack + 1500
             }
             let names = reply.leasedKeys.map { Key(EtcdRange.stored($0)) }
             lease.example = names.filter(source.scope.contains).min()
@@ -99,6 +106,7 @@ struct LeaseSightings {
             lease.hasLock = reply.leasedKeys.contains { $0.suffix(suffix.count).elementsEqual(suffix) }
             if lease.isRenewed { renewed.insert(id) }
             known[id] = lease
+            step.ids.append(id)
         }
     }
 }

@@ -92,6 +92,9 @@ final class TreeWorld {
     struct Source: TreeSource {
         let world: TreeWorld
 
+        var landmarks: [Landmark] { [] }
+        func recognizes(_ marks: [Landmark]) -> Bool { true }
+
         func news() throws(CopyFailure) -> TreeNews {
             try world.call(toSource: true)
             let notices = exchange(&world.source.notices, with: [])

@@ -17,6 +17,7 @@ package final class EnsembleTarget: TreeTarget {
         let task: String
         let run: UInt64
         var own: OwnWrites
+        var landmarks: [Landmark]?
     }
 
     private static let marker = Key(text: "/zookeeper/concord-copy")
@@ -63,6 +64,7 @@ package final class EnsembleTarget: TreeTarget {
                 throw .refused("\(remote.name) holds an unfinished copy of another path; see \(Self.marker.text)")
             }
             firstZxid = UInt64(clamping: found.stat.stamp.created)
+            state.landmarks = found.marker?.landmarks
         } else if case .node(let top) = try tree.read([NodeVisit(.root, listsChildren: true)])[0],
             let key = top.children?.min() ?? (top.contents.value?.isEmpty == false ? .root : nil)
         {
@@ -84,6 +86,10 @@ package final class EnsembleTarget: TreeTarget {
         markerVersion = found?.stat.version ?? 0
         try run([])
     }
+
+    package var keptLandmarks: [Landmark] { state.landmarks ?? [] }
+
+    package func keep(_ landmarks: [Landmark]) { state.landmarks = landmarks }
 
     package func tend(now: UInt64, position: UInt64) throws(CopyFailure) { try outrun(position) }
 

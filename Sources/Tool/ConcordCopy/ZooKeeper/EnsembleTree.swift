@@ -161,7 +161,14 @@ package final class EnsembleTree: TreeSource {
     package func isOrigin(of move: Move) throws(CopyFailure) -> Bool {
         let note = MoveNote(of: move)
         guard note.source == top.text, try head() >= move.position else { return false }
-        return try has(anyOf: note.landmarks ?? [])
+        return try recognizes(note.landmarks ?? [])
+    }
+
+    /// It goes on from those landmarks, since the tree may lose its data before this run has read any of its own.
+    package func recognizes(_ marks: [Landmark]) throws(CopyFailure) -> Bool {
+        guard try has(anyOf: marks) else { return false }
+        for mark in marks where creations[mark.name] == nil { creations[mark.name] = mark }
+        return true
     }
 
     private func noteLandmark(_ key: Key, _ found: NodeReading) {

@@ -102,6 +102,11 @@ package struct TreeCopier<Source: TreeSource, Target: TreeTarget>: CopyProcess {
         case .missing, .ephemeral: throw .refused("the source has no persistent node at that path")
         case .unreadable(let reason): throw .refused("the top of the copy cannot be copied: \(reason)")
         }
+        guard try mirror.source.recognizes(mirror.target.keptLandmarks) else {
+            throw .refused(
+                "the target holds an unfinished copy of nodes that the source does not have, so that has lost data or is "
+                    + "another cluster; the copy is left as it is")
+        }
         mirror.enqueue(.root)
         hasBegun = true
         return .busy

@@ -92,6 +92,10 @@ package protocol TreeSource {
     func read(_ visits: [NodeVisit]) throws(CopyFailure) -> [NodeReading]
     /// Returns `nil` for a node that is missing or cannot be read.
     func stamps(of keys: [Key]) throws(CopyFailure) -> [NodeStamp?]
+    /// The nodes by which a later run can recognize the tree.
+    var landmarks: [Landmark] { get }
+    /// Whether this is the tree of an earlier run's landmarks.
+    func recognizes(_ marks: [Landmark]) throws(CopyFailure) -> Bool
 }
 
 package struct MirroredWrite: Sendable {
@@ -126,6 +130,15 @@ package protocol TreeTarget {
     func delete(_ keys: [Key]) throws(CopyFailure)
     /// Hands the target over to its clients. It may be called again after a failure.
     func finish(at position: UInt64) throws(CopyFailure)
+    /// The source's landmarks as an earlier run has left them, unless `begin` checks them itself.
+    var keptLandmarks: [Landmark] { get }
+    /// Stores them with the next write.
+    func keep(_ landmarks: [Landmark])
+}
+
+extension TreeTarget {
+    package var keptLandmarks: [Landmark] { [] }
+    package func keep(_ landmarks: [Landmark]) {}
 }
 
 extension Key {

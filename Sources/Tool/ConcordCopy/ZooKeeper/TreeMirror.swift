@@ -77,6 +77,7 @@ struct TreeMirror<Source: TreeSource, Target: TreeTarget> {
             for (index, key) in keys.enumerated() {
                 try decide(key, theirs[index], ours[index], isLast: isLast, &plan)
             }
+            target.keep(source.landmarks)
             if !plan.writes.isEmpty { try target.write(plan.writes) }
             copied.merge(plan.copied) { $1 }
             if !plan.removed.isEmpty { try remove(plan.removed) }

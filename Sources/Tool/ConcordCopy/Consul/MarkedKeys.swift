@@ -58,12 +58,9 @@ final class MarkedKeys: ConsulGuard {
 
     func refresh() throws(CopyFailure) {
         if markerIndex == nil {
-            let found = try ConsulMarker.read(at: remote)
-            guard found.marker?.run == marker.run else {
-                throw .refused("another run has taken over the copy in \(remote.name)")
-            }
-            own.add(found.index)
-            markerIndex = found.index
+            let index = try indexOfOwnMarker()
+            own.add(index)
+            markerIndex = index
             // The failed transaction cannot run after this one.
             try transact([])
         }
@@ -71,6 +68,7 @@ final class MarkedKeys: ConsulGuard {
             guard let new else { return doubts[name].map { $0 != nil } ?? true }
             return own.isForeign(new.index) && doubts[name]??.hasContents(of: new) != true
         }
+        if keys.index ?? 0 > own.last { try indexOfOwnMarker() }
         try refuse(strays.map(\.name))
         own.forgetGaps()
         doubts = [:]
@@ -94,6 +92,14 @@ final class MarkedKeys: ConsulGuard {
             }
             doubts = [:]
         }
+    }
+
+    @discardableResult private func indexOfOwnMarker() throws(CopyFailure) -> UInt64 {
+        let found = try ConsulMarker.read(at: remote)
+        guard found.marker?.run == marker.run else {
+            throw .refused("another run has taken over the copy in \(remote.name)")
+        }
+        return found.index
     }
 
     private func refuse(_ strays: [Key]) throws(CopyFailure) {

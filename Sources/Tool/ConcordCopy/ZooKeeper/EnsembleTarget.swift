@@ -112,6 +112,7 @@ package final class EnsembleTarget: TreeTarget {
             return true
         }
         guard !strays.isEmpty else { return readings }
+        guard try readMarker()?.marker?.run == state.run else { throw takenOver }
         let all = Set(strays.map(\.0) + (try tree.nodes(writtenAt: state.own.isForeign))).sorted()
         let names = all.map { key in
             key.placed(at: tree.top).text + (all.contains { $0.parent == key } ? "" : " or a child of it")

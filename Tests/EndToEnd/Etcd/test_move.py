@@ -249,9 +249,9 @@ def stopped() -> None:
         check(ahead["keys"] == ahead["differences"] >= 29 and ahead["revision"] == revision(etcd), str(ahead))
         check(member.ask("POST", "/v3/kv/range", {"key": "AA=="}).status == 503, "an unfinished import is open")
         call(etcd, "kv/deleterange", key=encoded(f"/data/{len(name)}"))
-        events = [call(etcd, "lease/grant", TTL=2 + number // 2)["ID"] for number in range(100 * (name == "direct"))]
-        for lease in events:
-            call(etcd, "kv/put", key=encoded(f"/event/{lease}"), lease=lease)
+        events = range(100 * (name == "direct"))
+        for number in events:
+            put(etcd, f"/event/{number}", seconds=2 + number // 2)
         time.sleep(2)
         last = int(concord(*words, "--keep-source-open").removesuffix(".\n").split()[-1])
         check(not events or has(etcd, f"/event/{events[-1]}"), "the import has waited for the last lease")

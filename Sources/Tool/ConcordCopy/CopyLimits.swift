@@ -48,10 +48,12 @@ package enum CopyLimits {
     static let drainMilliseconds: UInt64 = 200
     /// An instance stays listed on the other side for this long after the bridge has died.
     static let mirrorTTLMilliseconds: UInt64 = 20_000
-    /// How long a program has to register again after its machine's old agent has stopped.
-    static let stragglerMilliseconds: UInt64 = 60_000
+    /// How long a program has to register again after its machine's old agent has stopped. Vault tries once a minute.
+    package static let stragglerMilliseconds: UInt64 = 90_000
     /// How long a new agent has to register the services of its files before the bridge judges its machine.
     static let overlapMilliseconds: UInt64 = 1500
+    /// The same for an agent of Consul, which delays its first report at random.
+    static let consulOverlapMilliseconds: UInt64 = 5000
     static let tokensMilliseconds: UInt64 = 1000
 
     /// The znodes that are read from both sides at once. Each may have a megabyte.

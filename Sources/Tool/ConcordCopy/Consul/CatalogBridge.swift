@@ -47,6 +47,9 @@ package final class CatalogBridge {
         readers = (CatalogReader(consul), CatalogReader(concord))
     }
 
+    /// The instances that are listed only until their programs have registered them again.
+    package var awaitedInstances: [String] { stragglers.keys.sorted().map { "\($0.id) on \($0.node)" } }
+
     /// The external nodes that have not come along whole.
     package var skippedCount: Int { (isImport ? toConcord : toConsul).refused.count }
 
@@ -156,10 +159,11 @@ package final class CatalogBridge {
     ) {
         overlaps = overlaps.filter { both.contains($0.key) }
         let (old, new) = isImport ? ("Consul", "Concord") : ("Concord", "Consul")
+        let overlap = isImport ? CopyLimits.overlapMilliseconds : CopyLimits.consulOverlapMilliseconds
         for name in both.sorted() {
             let since = overlaps[name]?.since ?? now
             overlaps[name] = (since, overlaps[name]?.line)
-            guard now >= since + CopyLimits.overlapMilliseconds, !lacking.contains(name) else { continue }
+            guard now >= since + overlap, !lacking.contains(name) else { continue }
             let own = departing.instances.filter { $0.key.node == name }.sorted { $0.key < $1.key }
             let late = own.filter { arriving.instances[$0] == nil && !$1.isInMaintenance }.map(\.key.id)
             var waits = own.filter { $1.isListed && arriving.instances[$0]?.isListed == false }.map {
@@ -172,7 +176,7 @@ package final class CatalogBridge {
             if isImport { waits += machines[name]?.agent?.faults ?? [] }
             if !hasConsulKeys { waits.append("the keys must go back first") }
             let advice =
-                late.isEmpty ? "" : " Then \(late.joined(separator: ", ")) must register again, within a minute."
+                late.isEmpty ? "" : " Then \(late.joined(separator: ", ")) must register again, within \(CopyLimits.stragglerMilliseconds / 1000) s."
             let line =
                 waits.isEmpty
                 ? "\(name) has both agents. You can stop \(old)'s.\(advice)"

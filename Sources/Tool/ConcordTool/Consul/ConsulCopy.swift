@@ -138,6 +138,7 @@
                     )
                 }
             }
+            if isImport { awaitStragglers(bridge) }
             bridge.stop()
             do {
                 try run.retrying { () throws(CopyFailure) in
@@ -146,6 +147,14 @@
             } catch {
                 say("warning: what the bridge has registered is left to expire: \(error.detail)")
             }
+        }
+
+        private func awaitStragglers(_ bridge: BridgeThread) {
+            let end = bridge.now + CopyLimits.stragglerMilliseconds
+            func awaited() -> [String] { (try? bridge.use(\.awaitedInstances)) ?? [] }
+            guard case let names = awaited(), !names.isEmpty else { return }
+            say("The keys have moved. Waiting for these to register again: \(names.prefix(10).joined(separator: ", ")).")
+            while bridge.now < end, !awaited().isEmpty { Thread.sleep(forTimeInterval: 0.2) }
         }
 
         private var say: @Sendable (String) -> Void {

@@ -12,6 +12,8 @@ package enum CopyLimits {
     /// The versions of keys by which a later run recognizes the source, and the longest name among them.
     static let landmarksMax = 8
     static let landmarkBytesMax = 1024
+    /// Programs may delete this many of them while the copy is not watching. If more are all gone, the source was wiped.
+    static let vanishedLandmarksMax = 3
     /// The spans of numbers that an export remembers as others'. Older ones have been looked at long before.
     static let gapsMax = 200
     /// The changes of one write, unless a single one is larger. More would delay the target's other clients.

@@ -62,7 +62,7 @@ package final class EtcdSource: CopySource {
         let isOpen = try !isOfConcord() && watched == position
         watched = nil
         if !isOpen {
-            if let witness = landmarks.first, try hasWritten([witness], head: head) == false {
+            if let witness = landmarks.first, try hasLostLandmarks(head: head) {
                 throw .refused(
                     "the history of \(remote.name) no longer has \(witness.name.quotedEtcdKey) as it was read, so it "
                         + "has lost data or is another cluster; the copy is left as it is")
@@ -73,6 +73,8 @@ package final class EtcdSource: CopySource {
         switch try readWatch(after: position, through: head, observe: observe) {
         case .found(let found):
             watched = found.position
+            let deleted = Set((found.changes ?? []).filter { $0.entry == nil }.map(\.name))
+            landmarks = landmarks.prefix(1) + landmarks.dropFirst().filter { !deleted.contains($0.name) }
             remember((found.changes ?? []).compactMap(\.entry))
             return found
         case .gap: return gap
@@ -162,6 +164,11 @@ package final class EtcdSource: CopySource {
             verdict = true
         }
         return verdict
+    }
+
+    /// After a compaction, a wiped source shows only in that all of the oldest keys have gone without an event.
+    private func hasLostLandmarks(head: UInt64) throws(CopyFailure) -> Bool {
+        try hasWritten(landmarks, head: head).map { !$0 } ?? (landmarks.count > CopyLimits.vanishedLandmarksMax)
     }
 
     private func remember(_ entries: [EtcdKeyValue]) {

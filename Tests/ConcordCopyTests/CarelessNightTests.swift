@@ -33,8 +33,8 @@ import Testing
             for found in night.cases { reached[found, default: 0] += 1 }
         }
         print("\(kind):", Night.Case.allCases.map { "\($0) \(reached[$0] ?? 0)" }.joined(separator: ", "))
-        #expect(reached[.clean] ?? 0 >= count / 10)
-        for wanted in [Night.Case.forcedAndClean, .refused, .wiped, .killedAtHandover, .changedLeader] {
+        #expect(reached[.clean] ?? 0 >= count / 10 && reached[.forcedAndClean] ?? 0 >= count / 100)
+        for wanted in [Night.Case.forced, .refused, .wiped, .killedAtHandover, .changedLeader] {
             #expect(reached[wanted] ?? 0 > count / 100, "too few nights are \(wanted)")
         }
     }

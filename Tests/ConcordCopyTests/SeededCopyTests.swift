@@ -71,7 +71,7 @@ import Testing
         world.hasStalls = false
         copier.goal = .finish
         let ends = try world.run(&copier)
-        try #require(ends)
+        try #require(ends, "\(copier.progress)")
         let position = copier.progress.position
         world.deliverDelayed()
         if isWhole { #expect(position >= world.lastWrite) }

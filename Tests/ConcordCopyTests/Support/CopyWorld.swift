@@ -11,7 +11,8 @@ class CopyWorld: ModelWorld {
     var carriesStreams = true
     /// The source's revision after the last change that was no expiry.
     private(set) var lastWrite: UInt64 = 0
-    private var lastLease: Int64 = 0
+    /// No key ends in such an id, which would make its lease look like that of a lock.
+    private var lastLease: Int64 = 0x1000
 
     init(seed: UInt64, fromConcord: Bool, toConcord: Bool) {
         source = ModelEtcd(cluster: 1, isConcord: fromConcord)

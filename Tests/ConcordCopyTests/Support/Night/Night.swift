@@ -9,7 +9,7 @@ final class Night {
         case clean, forcedAndClean
         /// It has handed the target over, and named late writes or holders.
         case warned
-        case refused, wiped, killedAtHandover, changedLeader
+        case forced, refused, wiped, killedAtHandover, changedLeader
         /// It has found its move finished, and no late write.
         case finishedBefore
     }
@@ -68,16 +68,23 @@ final class Night {
         endedAt = scene.now
         scene.wait(500)
         scene.deliverDelayed()
-        if exit != .refused { scene.wait(40_000) }
+        if exit == .clean || exit == .finishedBefore { scene.wait(32_000) }
+        // The requests that are under way get their answers.
+        scene.onTick = {}
+        scene.wait(4000)
         return verdict(after: exit)
     }
 
     private func verdict(after exit: Exit) -> [String] {
         let target = scene.contents(of: .target)
         let losses = judge.lossesByWipe(in: target)
+        if wasForced, exit != .refused { cases.insert(.forced) }
         switch exit {
         case .clean: cases.insert(wasForced ? .forcedAndClean : .clean)
-        case .finishedBefore: cases.insert(.finishedBefore)
+        case .finishedBefore:
+            cases.insert(.finishedBefore)
+            // Such a run does not seal its source, so it speaks only of the writes up to its own look.
+            if !scene.server(on: .source).isConcord { judge.isSourceOpen = true }
         case .warned, .refused, .killed:
             cases.insert(exit == .warned ? .warned : .refused)
             return losses

@@ -19,7 +19,7 @@ import Testing
             return scene.pick(stems + [""]) + pieces.joined()
         }
         var names = stems
-        for _ in 0..<(seed % 8 == 7 ? 100 : 1000) { names.append(name()) }
+        for _ in 0..<(seed % 8 == 7 ? 100 : Sweep.size(2000, debug: 300)) { names.append(name()) }
         for name in names { source.apply("set", name, "first") }
         var copier = scene.makeCopier()
         #expect(try scene.run(&copier) { $0.stage == .following })
@@ -41,10 +41,11 @@ import Testing
     @Test func `among thousands of keys, a refresh reads only the neighbors of a change`() throws {
         let scene = ConsulScene(seed: 1, isImport: true)
         let (source, target) = (scene.model(on: .source), scene.model(on: .target))
-        for number in 0..<5000 { source.apply("set", "app/\(number % 7)/\(number)", "1") }
+        let count = Sweep.size(5000, debug: 1500)
+        for number in 0..<count { source.apply("set", "app/\(number % 7)/\(number)", "1") }
         var copier = scene.makeCopier()
         #expect(try scene.run(&copier) { $0.stage == .following })
-        #expect(copier.progress.entries == 5000 && target.entries.count == 5000)
+        #expect(copier.progress.entries == count && target.entries.count == count)
         source.readsCount = 0
         source.apply("set", "app/0/700", "2")
         source.apply("delete", "app/3/3")

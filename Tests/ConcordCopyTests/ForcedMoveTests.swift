@@ -1,0 +1,26 @@
+import ConcordCopy
+import Testing
+
+/// Forces a move past the holder of a lock, who trusts its session for 30 s.
+@Suite struct ForcedMoveTests {
+    @Test(arguments: [true, false], [true, false])
+    func `the session ends at the source, and the target keeps the lock until its holder must know`(
+        isEtcd: Bool, isImport: Bool
+    ) throws {
+        let scene: any NightScene =
+            isEtcd ? EtcdScene(seed: 1, isImport: isImport) : ConsulScene(seed: 1, isImport: isImport)
+        #expect(scene.perform(.open(session: 1, seconds: 30), on: .source) == .done)
+        #expect(scene.perform(.lock(session: 1), on: .source) == .done)
+        var copier = scene.makeCopier()
+        copier.goal = .force
+        #expect(try scene.run(&copier))
+        #expect(scene.perform(.renew(session: 1), on: .source) == .done)
+        _ = try copier.close()
+        #expect(scene.perform(.renew(session: 1), on: .source) == .refused)
+        #expect(scene.perform(.open(session: 2, seconds: 100), on: .target) == .done)
+        scene.wait(29_000)
+        #expect(scene.perform(.lock(session: 2), on: .target) == .refused)
+        scene.wait(2000)
+        #expect(scene.perform(.lock(session: 2), on: .target) == .done)
+    }
+}

@@ -190,7 +190,10 @@ import Testing
         let move = Move(1, of: "etcd:")
         client.machine.report(move)
         #expect(client.machine.perform(Self.importStep(), tokens: move.tokens).code == nil)
-        for write in Self.etcdWrites(of: "k") { #expect(client.machine.perform(write).code == .importUnderWay) }
+        for write in Self.etcdWrites(of: "k") {
+            let refusal = client.machine.perform(write).refusal
+            #expect(refusal?.code == .etcdRule && refusal?.number == UInt64(EtcdRule.importUnderWay.rawValue))
+        }
         expectHeld([Self.importStep(finalRevision: 50)], by: move)
         for stage in [Move.Stage.finished, .ended] {
             #expect(client.machine.report(move.next(stage)).moveRule == .needsAbandon)

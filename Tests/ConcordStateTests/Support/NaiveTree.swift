@@ -68,7 +68,7 @@ struct NaiveTree {
             case .delete(let delete): changed.delete(delete, nodesChangedMax)
             case .changeSettings, .raiseFeatureLevel, .changeMembers, .cancelMemberChange, .memberInfo, .access,
                 .transaction, .topic, .lease, .lock, .pathGuard, .service, .expireNodes, .zooKeeper, .etcd, .consul,
-                .capacity, .undo, .sighting:
+                .capacity, .undo, .sighting, .move:
                 .refused(.invalidRequest)
             }
         if case .applied = answer {

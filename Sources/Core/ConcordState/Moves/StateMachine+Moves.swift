@@ -74,7 +74,9 @@ extension StateMachine {
 }
 
 extension Move {
-    fileprivate var isImportOfEtcd: Bool { scope == .etcd && isWhole && direction == .inward && holdsKeys }
+    fileprivate var isImportOfEtcd: Bool {
+        scope == .etcd && isWhole && direction == .inward && holdsKeys && stage != .ended
+    }
 }
 
 extension EtcdTransaction {

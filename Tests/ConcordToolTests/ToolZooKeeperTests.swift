@@ -134,11 +134,10 @@ import Testing
     }
 
     @Test func `a path in the connection string comes before PATH`() async throws {
-        let source = try MockEnsemble(["/kafka": Node(), "/kafka/a": Node(), "/kafka/b": Node(), "/a": Node()])
+        let source = try MockEnsemble(["/kafka": Node(), "/kafka/a": Node(value: [1]), "/a": Node(value: [2])])
         defer { source.stop() }
-        let run = await ToolRun.run(["import-zookeeper", source.address + "/kafka", "/a"], on: target)
-        #expect(run.code == .success && target["/kafka/a"] != nil, "\(run.errorOutput)")
-        #expect(target["/kafka/b"] == nil && target["/a"] == nil)
+        let run = await ToolRun.run(["import-zookeeper", source.address + "/kafka", "/a", "--to", "/x"], on: target)
+        #expect(run.code == .success && target["/x"]?.value == [1], "\(run.errorOutput)")
     }
 
     @Test func `credentials come from a file or the environment`() async throws {

@@ -125,9 +125,10 @@ package final class ConsulFence: SourceFence {
         guard endsSessions else { return [] }
         try list()
         let ids = sessions.filter(\.value.isAlive).keys.sorted()
-        try claim.write { run throws(CopyFailure) in
-            _ = try remote.jsons(for: ids.map { .put("session/destroy/\($0)", run: remote.isConcord ? run : 0) })
+        func destroy(showing run: UInt64) throws(CopyFailure) {
+            _ = try remote.jsons(for: ids.map { .put("session/destroy/\($0)", run: run) })
         }
+        try remote.isConcord ? claim.write(destroy) : destroy(showing: 0)
         return []
     }
 

@@ -54,7 +54,8 @@ package final class EtcdFence: SourceFence {
             revoked = Set(revoked + ids).sorted()
             try remote.revoke(Set(ids))
         }
-        if hasRaisedAlarm { _ = try remote.reply(in: raise(RemoteAlarm.corrupt)) }
+        // The run that has raised the first alarm may have been killed since.
+        if try hasRaisedAlarm || closer == nil && hasAlarm(RemoteAlarm.noSpace, isOwn: true) { _ = try remote.reply(in: raise(RemoteAlarm.corrupt)) }
         _ = try closer?.seal()
         return try outlast(revoked)
     }
@@ -88,9 +89,9 @@ package final class EtcdFence: SourceFence {
         try remote.result(of: .alarm(RemoteAlarm(member: EtcdFence.alarmMember, kind: kind)))
     }
 
-    private func hasAlarm(_ kind: UInt64) throws(CopyFailure) -> Bool {
+    private func hasAlarm(_ kind: UInt64, isOwn: Bool = false) throws(CopyFailure) -> Bool {
         guard case .success(let reply) = try remote.result(of: .alarm(nil)) else { return false }
-        return reply.alarms.contains { $0.kind == kind }
+        return reply.alarms.contains { $0.kind == kind && (!isOwn || $0.member == EtcdFence.alarmMember) }
     }
 }
 

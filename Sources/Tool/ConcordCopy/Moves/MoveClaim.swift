@@ -75,6 +75,16 @@ package final class MoveClaim {
         try report()
     }
 
+    /// Records that the source of a finished import has been sealed, and that the operator has been told the result.
+    /// - Parameter position: the source's, if the seal has changed it.
+    package func markSealed(at position: UInt64? = nil) throws(CopyFailure) {
+        guard move.direction == .inward, let finished = try findEarlier(), !finished.holdsKeys else { return }
+        (move, note) = (finished, MoveNote(of: finished))
+        move.position = position ?? move.position
+        note.isSealed = true
+        try begin(after: finished)
+    }
+
     /// Tells the cluster now and then that the copy is running.
     package func tend(now: UInt64) throws(CopyFailure) {
         guard hasBegun, now >= dueAt else { return }

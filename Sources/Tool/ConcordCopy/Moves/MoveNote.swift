@@ -15,6 +15,8 @@ package struct MoveNote: Codable, Equatable, Sendable {
     package var catalogIndex: UInt64?
     /// Whether the target may hold nodes from before the move.
     package var hasOverwritten: Bool?
+    /// Whether a run has seen an import through to its end, after the handover.
+    package var isSealed: Bool?
 
     init() {}
 

@@ -21,11 +21,11 @@
 
         func run() throws(ConcordError) -> ExitCode {
             let (consul, cluster) = (try remoteConsul(), remoteCluster())
-            var run = try CopyRun(tool, sourceName: isImport ? consul.name : cluster.name, terms: .consulKeys)
-            if isImport { run.preparation = "Change the machines' agents" }
             let claim = ClusterMoves(tool).claim(
                 isImport ? .inward : .outward, of: KeyPrefix.spaces.filter { $0.scope == .consul },
                 peers: try endpoints().map(\.description))
+            var run = try CopyRun(tool, claim, sourceName: isImport ? consul.name : cluster.name, terms: .consulKeys)
+            if isImport { run.preparation = "Change the machines' agents" }
             let tokens = ConsulTokens(of: consul, and: cluster, claim, secondsUntil: Self.seconds(until:), say: say)
             let source = ConsulSource(isImport ? consul : cluster)
             let endsSessions = !isImport || !tool.parsed[ToolDeclaration.keepsSourceOpen]
@@ -35,7 +35,10 @@
             )
             defer { bridge.stop() }
             if let finished = try run.retrying({ () throws(CopyFailure) in try examine(consul, tokens, claim) }) {
-                return try goOn(after: finished, run, source, bridge)
+                guard isImport else { return try goOnBridging(run, bridge) }
+                let code = try report(after: finished, run, source, fence, claim)
+                try endBridge(bridge, run)
+                return code
             }
             let target = ConsulTarget(
                 isImport ? cluster : consul, from: source, claim, fence: fence,
@@ -103,14 +106,20 @@
             }
         }
 
-        private func goOn(after move: Move, _ run: CopyRun, _ source: ConsulSource, _ bridge: BridgeThread)
+        private func report(after move: Move, _ run: CopyRun, _ source: ConsulSource, _ fence: ConsulFence, _ claim: MoveClaim)
             throws(ConcordError) -> ExitCode
         {
-            guard !isImport else {
-                let late = try run.retrying { () throws(CopyFailure) in try source.lateWrites(after: move.position) }
-                try endBridge(bridge, run)
-                return CopyEnd.report(late: late?.map(\.quotedConsulKey), at: "Consul", after: move, by: tool)
+            let late = try run.retrying { () throws(CopyFailure) in try source.lateWrites(after: move.position) }
+            let code = CopyEnd.report(late: late?.map(\.quotedConsulKey), at: "Consul", after: move, by: tool)
+            guard MoveNote(of: move).isSealed != true else { return code }
+            try run.retrying { () throws(CopyFailure) in
+                _ = try fence.seal()
+                try claim.markSealed(at: late == nil ? source.head() : nil)
             }
+            return code
+        }
+
+        private func goOnBridging(_ run: CopyRun, _ bridge: BridgeThread) throws(ConcordError) -> ExitCode {
             say("The keys are in Consul already.")
             try? bridge.use { $0.hasConsulKeys = true }
             if tool.followsSource { bridge.begin() }

@@ -39,13 +39,13 @@
             let (etcd, cluster) = (try remoteEtcd(), try remoteCluster())
             let (from, to) = isImport ? (etcd, cluster) : (cluster, etcd)
             let source = EtcdSource(from, scope: scope)
-            let run = try CopyRun(tool, sourceName: from.name, terms: .keys, keepsOpen: keepsOpen)
-            if isImport, let code = try reportIfFinished(run, source, to: cluster, claim, scope) { return code }
+            let run = try CopyRun(tool, claim, sourceName: from.name, terms: .keys, keepsOpen: keepsOpen)
             if !isImport { try checkExport(run, from: cluster, claim) }
             let staysOpen = parsed[ToolDeclaration.keepsSourceOpen]
             let closer: (any SourceFence)? =
                 staysOpen ? OpenSource(because: "--keep-source-open says so") : isImport ? nil : ClusterFence(claim)
             let fence = EtcdFence(of: source, target: to, closer: closer, endsLeases: !staysOpen)
+            if isImport, let code = try reportIfFinished(run, source, fence, to: cluster, claim) { return code }
             let credentials = EtcdCredentials(tool, from: from, to: to, scope: scope, claim: isImport ? claim : nil)
             func move(to target: some CopyTarget<EtcdKeyValue>) throws(ConcordError) -> CopyEnd {
                 var copier = Copier(from: source, to: target, fence: fence, goal: .follow)
@@ -71,15 +71,18 @@
 
         /// Names the late writes of a source whose keys have arrived before.
         private func reportIfFinished(
-            _ run: CopyRun, _ source: EtcdSource, to cluster: EtcdRemote, _ claim: MoveClaim, _ scope: KeyScope
+            _ run: CopyRun, _ source: EtcdSource, _ fence: EtcdFence, to cluster: EtcdRemote, _ claim: MoveClaim
         )
             throws(ConcordError) -> ExitCode?
         {
             try run.retrying { () throws(CopyFailure) in
                 guard let earlier = try claim.findEarlier(), !earlier.holdsKeys, try source.isOrigin(of: earlier),
-                    try EtcdSource(cluster, scope: scope).hasKeys()
+                    try EtcdSource(cluster, scope: KeyScope(prefixes: prefixes)).hasKeys()
                 else { return nil }
+                let isSealed = MoveNote(of: earlier).isSealed == true
+                if !isSealed { _ = try fence.seal() }
                 let late = try source.lateWrites(after: earlier.position)
+                defer { if !isSealed { try? claim.markSealed() } }
                 return CopyEnd.report(late: late?.map(\.quotedEtcdKey), at: "etcd", after: earlier, by: tool)
             }
         }

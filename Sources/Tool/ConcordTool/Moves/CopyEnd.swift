@@ -35,6 +35,7 @@
         let progress: CopyProgress
         let sourceName: String
         let terms: CopyRun.Terms
+        let claim: MoveClaim
         /// `nil` if the copy was left open.
         var aftermath: CopyAftermath?
         /// From the end of the wait to the handover.
@@ -60,6 +61,8 @@
                 faults.append("the keys have moved, but \(sourceName) could not be looked at afterwards: \(failure)")
             }
             for fault in faults { _ = tool.fail(Tool.sanitized(fault), code: .partial) }
+            // If this fails, a later run seals the source once more.
+            if aftermath != nil { try? claim.markSealed() }
             return faults.isEmpty && !skips ? .success : .partial
         }
 
@@ -70,8 +73,13 @@
             tool.console.print(tool.isJSON ? ToolJSON.text(of: ["late_writes": late]) : text)
             tool.console.writeError(
                 "To copy these keys anew, run 'concord moves end \(String(move.id, radix: 16))' first.\n")
-            return late.map { tool.fail(Tool.sanitized(complaint(aboutLate: $0, at: source)), code: .partial) }
-                ?? .success
+            var faults = late.map { [complaint(aboutLate: $0, at: source)] } ?? []
+            if MoveNote(of: move).isSealed != true {
+                faults.append(
+                    "the run that moved the keys was interrupted just afterwards; if it was forced, a lock may have had two holders")
+            }
+            for fault in faults { _ = tool.fail(Tool.sanitized(fault), code: .partial) }
+            return faults.isEmpty ? .success : .partial
         }
 
         private static func complaint(aboutLate names: [String], at source: String) -> String {

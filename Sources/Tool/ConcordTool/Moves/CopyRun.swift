@@ -40,14 +40,16 @@
         private let tool: Tool
         private let sourceName: String
         private let terms: Terms
+        private let claim: MoveClaim
         private let keepsOpen: Bool
         private let word: FinishWord?
         private let start = ContinuousClock.now
 
-        init(_ tool: Tool, sourceName: String, terms: Terms, keepsOpen: Bool = false) throws(ConcordError) {
+        init(_ tool: Tool, _ claim: MoveClaim, sourceName: String, terms: Terms, keepsOpen: Bool = false) throws(ConcordError) {
             self.tool = tool
             self.sourceName = sourceName
             self.terms = terms
+            self.claim = claim
             self.keepsOpen = keepsOpen
             word =
                 tool.followsSource ? try FinishWord(file: tool.parsed[ToolDeclaration.finishFile], tool.console) : nil
@@ -79,7 +81,7 @@
                     try outlast(error, since: &failingSince, isForever: word != nil && copier.hasBegun, &report)
                 }
             }
-            var end = CopyEnd(progress: copier.progress, sourceName: sourceName, terms: terms)
+            var end = CopyEnd(progress: copier.progress, sourceName: sourceName, terms: terms, claim: claim)
             guard !keepsOpen else { return end }
             end.pauseMilliseconds = UInt64((.now - (closedAt ?? .now)).wholeMilliseconds)
             // The target is in use by now, so a failure here undoes nothing.

@@ -31,12 +31,13 @@ import ConcordText
             let (ensemble, cluster) = (try ensemble(.source), try cluster(.source))
             defer { for remote in [ensemble, cluster] { remote.close() } }
             let (source, claim) = (EnsembleTree(ensemble, top: top), claim(.inward, of: destination))
-            let run = try CopyRun(tool, sourceName: ensemble.name, terms: .nodes(below: top))
+            let run = try CopyRun(tool, claim, sourceName: ensemble.name, terms: .nodes(below: top))
             let code = try run.retrying { () throws(CopyFailure) -> ExitCode? in
                 guard let earlier = try claim.findEarlier(), !earlier.holdsKeys, try source.isOrigin(of: earlier) else {
                     return nil
                 }
                 let late = try source.nodes { $0 > earlier.position }.map { $0.placed(at: top).text }
+                defer { if MoveNote(of: earlier).isSealed != true { try? claim.markSealed() } }
                 return CopyEnd.report(late: late.isEmpty ? nil : late, at: ensemble.name, after: earlier, by: tool)
             }
             if let code { return code }
@@ -50,9 +51,8 @@ import ConcordText
         func exportTree() throws(ConcordError) -> ExitCode {
             let (ensemble, cluster) = (try ensemble(.target), try cluster(.target))
             defer { for remote in [ensemble, cluster] { remote.close() } }
-            let (run, claim) = (
-                try CopyRun(tool, sourceName: cluster.name, terms: .nodes(below: top)), claim(.outward, of: top)
-            )
+            let claim = claim(.outward, of: top)
+            let run = try CopyRun(tool, claim, sourceName: cluster.name, terms: .nodes(below: top))
             try run.retrying(claim.refuseUnfinishedImport)
             let target = EnsembleTarget(
                 EnsembleTree(ensemble, top: destination), origin: top,

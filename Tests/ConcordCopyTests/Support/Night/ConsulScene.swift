@@ -45,7 +45,8 @@ final class ConsulScene: ModelWorld, NightScene {
         let other = ConsulSource(ConsulLink(to: consul, in: self))
         guard let earlier = try makeClaim().findEarlier(), earlier.stage == .finished, try other.isOrigin(of: earlier)
         else { return nil }
-        return isImport ? try other.lateWrites(after: earlier.position) == nil : true
+        guard isImport else { return true }
+        return try other.lateWrites(after: earlier.position) == nil && MoveNote(of: earlier).isSealed == true
     }
 
     func perform(_ request: ProgramRequest, on side: MoveSide) -> ProgramAnswer {

@@ -34,7 +34,7 @@ final class EtcdScene: CopyWorld, NightScene {
             let earlier = try target.claim(.inward, of: Self.scope(prefixes).prefixes, in: self).findEarlier(),
             !earlier.holdsKeys, try origin.isOrigin(of: earlier), try source(prefixes: prefixes, at: target).hasKeys()
         else { return nil }
-        return try origin.lateWrites(after: earlier.position) == nil
+        return try origin.lateWrites(after: earlier.position) == nil && MoveNote(of: earlier).isSealed == true
     }
 
     func perform(_ request: ProgramRequest, on side: MoveSide) -> ProgramAnswer {

@@ -81,10 +81,7 @@ final class Night {
         if wasForced, exit != .refused { cases.insert(.forced) }
         switch exit {
         case .clean: cases.insert(wasForced ? .forcedAndClean : .clean)
-        case .finishedBefore:
-            cases.insert(.finishedBefore)
-            // Such a run does not seal its source, so it speaks only of the writes up to its own look.
-            if !scene.server(on: .source).isConcord { judge.isSourceOpen = true }
+        case .finishedBefore: cases.insert(.finishedBefore)
         case .warned, .refused, .killed:
             cases.insert(exit == .warned ? .warned : .refused)
             return losses

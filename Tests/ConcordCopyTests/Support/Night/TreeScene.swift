@@ -48,7 +48,7 @@ final class TreeScene: ModelWorld, NightScene {
         guard target.isConcord, let earlier = try makeClaim().findEarlier(), !earlier.holdsKeys,
             try origin.isOrigin(of: earlier)
         else { return nil }
-        return try origin.nodes { $0 > earlier.position }.isEmpty
+        return try origin.nodes { $0 > earlier.position }.isEmpty && MoveNote(of: earlier).isSealed == true
     }
 
     func perform(_ request: ProgramRequest, on side: MoveSide) -> ProgramAnswer {

@@ -37,8 +37,11 @@ package struct ACLIdentity: Hashable, Sendable {
     }
 
     /// The identity of an access token, which survives its rotation. No password has it, because it is no Base64 of 20
-    /// bytes.
-    package init(token id: [UInt8]) { self.init(.digest, id + ":token".utf8) }
+    /// bytes. An identity has one colon, so those of the id are written as in a URL.
+    package init(token id: [UInt8]) {
+        let parts = id.split(separator: UInt8(ascii: ":"), omittingEmptySubsequences: false)
+        self.init(.digest, Array(parts.joined(separator: "%3A".utf8)) + ":token".utf8)
+    }
 
     package static let anyone = ACLIdentity(.world, Array("anyone".utf8))
 

@@ -18,7 +18,8 @@ struct DigestCredentials {
     var identities: [ACLIdentity] {
         guard let token else { return [identity] }
         let lasting = ACLIdentity(token: Array(token.name))
-        return TokenText.occurs(in: Array(user)) ? [lasting] : [identity, lasting]
+        let isInUser = TokenText.range(in: bytes[...])?.lowerBound ?? 0 < user.endIndex
+        return isInUser ? [lasting] : [identity, lasting]
     }
 
     /// The user and the Base64 of the SHA-1 of the whole text, as ZooKeeper's ACLs name it.

@@ -13,7 +13,7 @@ extension ClusterModel {
         guard let acl = node?.attributes.acl, !allows(caller, "kv", "admin", path) else { return true }
         return acl.contains {
             $0.permissions & permission.rawValue != 0
-                && ($0.scheme == "world" || $0.id == caller?.id.map { $0 + ":token" })
+                && ($0.scheme == "world" || $0.id == caller?.id.map(ACLEntry.identity(ofToken:)))
         }
     }
 

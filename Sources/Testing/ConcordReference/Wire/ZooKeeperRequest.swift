@@ -153,6 +153,8 @@ struct ACLEntry: Equatable {
     var id: String
 
     static let open = [ACLEntry(permissions: 31, scheme: "world", id: "anyone")]
+    static func identity(ofToken id: String) -> String { id.map { $0 == ":" ? "%3A" : String($0) }.joined() + ":token" }
+
     /// The digest of `ann:secret`.
     static let user = "ann:7RJfAeIvrl4zdj6sS2fXrQHDvHM="
 

@@ -14,8 +14,21 @@ from typing import Any
 
 from faults import add_host, member_in_namespace
 from follower import Follower
-from launcher import (LOOPBACK, PATIENCE, PROGRAMS, Member, Process, T, check, client_settings, concord, form_secure,
-                      trusting, until, urls)
+from launcher import (
+    LOOPBACK,
+    PATIENCE,
+    PROGRAMS,
+    Member,
+    Process,
+    T,
+    check,
+    client_settings,
+    concord,
+    form_secure,
+    trusting,
+    until,
+    urls,
+)
 from servers import PORT, consul_program
 
 MANAGEMENT = str(uuid.uuid4())
@@ -113,13 +126,13 @@ class Estate:
     def start_consul(self) -> None:
         for server in self.servers:
             server.launch_consul()
-        for server in self.servers:
-            until(lambda: self.ask("GET", "acl/token/self", server=server)[0] == 200, "Consul has ACLs", 60)  # noqa: B023
+        until(lambda: all(self.ask("GET", "acl/token/self", server=server)[0] == 200 for server in self.servers),
+              "Consul has ACLs", 60)
         self.call("PUT", f"acl/token/{ANONYMOUS}", {"Policies": [self.policy("lookup", READ_CATALOG)]})
-        self.agent_token = self.token("agent", 'node_prefix "" { policy = "write" } service_prefix "" { policy = "read" }')
+        self.agent_token = self.token("agent", 'node_prefix "" { policy = "write" } ' + READ_CATALOG)
         self.web_token = self.token("web", 'service "web" { policy = "write" }')
         rules = 'key_prefix "app/" { policy = "write" } session_prefix "" { policy = "write" } '
-        self.app_token = self.token("app", rules + 'service "late" { policy = "write" } ' + READ_CATALOG)
+        self.app_token = self.token("app", rules + READ_CATALOG)
 
     def ask(self, method: str, route: str, body: object = None, token: str | None = MANAGEMENT,
             server: Host | None = None) -> tuple[int, str]:
@@ -136,7 +149,8 @@ class Estate:
         return {"ID": self.call("PUT", "acl/policy", {"Name": name, "Rules": rules})["ID"]}
 
     def token(self, name: str, rules: str) -> str:
-        return str(self.call("PUT", "acl/token", {"Description": name, "Policies": [self.policy(name, rules)]})["SecretID"])
+        request = {"Description": name, "Policies": [self.policy(name, rules)]}
+        return str(self.call("PUT", "acl/token", request)["SecretID"])
 
     def add_machine(self, name: str, place: tuple[str, Sequence[str]] | None = None) -> "Machine":
         machine = Machine(self, name, *(place or add_host(name, 20 + len(self.machines))))

@@ -11,7 +11,6 @@ import time
 from collections.abc import Sequence
 
 from estate import MANAGEMENT, READ_CATALOG, Estate, Machine
-from follower import Follower
 from launcher import ENVIRONMENT, PROGRAMS, check, equal, until
 from packages import needs
 from servers import API, consul_program, fetch
@@ -21,16 +20,6 @@ from traffic import PROXY_PORT, DNSLookups, HTTPLookups, ProxiedRequests, Repeat
 VAULT_RULES = ('key_prefix "vault/" { policy = "write" } service "vault" { policy = "write" } '
                'session_prefix "" { policy = "write" } agent_prefix "" { policy = "read" } ' + READ_CATALOG)
 MIRROR_TTL_SECONDS = 20
-
-
-def say(follower: Follower, word: str) -> None:
-    assert follower.stdin
-    follower.stdin.write(f"{word}\n".encode())
-    follower.stdin.flush()
-
-
-def ends(follower: Follower, code: int) -> None:
-    check(follower.wait(120) == code, f"the copy has exited with {follower.returncode}: {follower.err}")
 
 
 def once(estate: Estate, command: str, *flags: str, code: int, token: str = MANAGEMENT) -> str:
@@ -97,10 +86,9 @@ def machines_there_and_back() -> None:
         machine.to_concord(importer)
         serves_again()
         equal(machine.call("GET", "kv/app/setting?raw", token=dismissed), "old", "a key during the move")
-    say(importer, "finish")
+    importer.tell("finish")
     importer.says("holds 'vault/core/lock'")
-    say(importer, "force")
-    ends(importer, 0)
+    importer.force()
     serves_again()
     check(is_valid(kept) and is_valid(revoked), "Vault has lost its tokens")
     active().call("/v1/auth/token/revoke", {"token": revoked})
@@ -110,12 +98,12 @@ def machines_there_and_back() -> None:
     equal(estate.call("GET", "kv/app/setting?raw"), "old", "the key that Consul has kept")
 
     exporter = estate.follow("export-consul")
-    say(exporter, "force")
+    exporter.tell("force")
     exporter.says("Bridging the catalogs")
     for machine in machines:
         serves_again()
         machine.to_consul(exporter)
-    ends(exporter, 0)
+    exporter.ends()
     serves_again()
     for repeated in [*lookups, proxied, writes]:
         repeated.end()
@@ -160,8 +148,7 @@ def catalogs() -> None:
     importer = estate.follow("import-consul")
     expect(both, "web", [old.host, new.host])
     old.to_concord(importer)
-    say(importer, "force")
-    ends(importer, 0)
+    importer.force()
     expect(both, "web", [old.host, new.host])
     expect(both, "db", ["10.9.0.2"])
     new.call("PUT", "catalog/deregister", {"Node": "near"})
@@ -191,13 +178,12 @@ def forgotten() -> None:
     next(server for server in estate.servers if server.host == head).consul.kill()
     until(lambda: new.ask("PUT", "kv/app/after", "death", token)[0] == 200, "a write after the leader's death")
     importer = estate.follow("import-consul")
-    say(importer, "finish")
+    importer.tell("finish")
     for text in ("the session 'nightly' on m0 holds 'app/lock'", "the machine m0 still runs Consul's agent"):
         importer.says(text)
     time.sleep(20)
     check(importer.is_running(), "the import has gone on past a holder")
-    say(importer, "force")
-    ends(importer, 3)
+    importer.force(3)
     check("Consul is not closed" in importer.err, importer.err)
     equal(estate.call("GET", "session/list"), [], "Consul's sessions")
     rival = new.call("PUT", "session/create", {"Name": "rival"}, token)["ID"]
@@ -217,7 +203,7 @@ def wiped() -> None:
     estate.servers[0].consul.kill()
     shutil.rmtree("s0.consul")
     estate.start_consul()
-    ends(importer, 1)
+    importer.stops("has lost data")
     once(estate, "import-consul", "--force", code=1)
     estate.admin("moves", "end", json.loads(estate.admin("moves", "list", "--json"))["moves"][0]["id"])
     check("dear" in estate.admin("history", "consul:app/precious"), "the copy is gone")
@@ -229,8 +215,7 @@ def strays_on_the_way_back() -> None:
     estate.call("PUT", "kv/app/one", "1")
     importer = estate.follow("import-consul")
     machine.to_concord(importer)
-    say(importer, "force")
-    ends(importer, 0)
+    importer.force()
     machine.call("PUT", "kv/app/two", "2", estate.app_token)
     machine.call("DELETE", "kv/app/one", token=estate.app_token)
     estate.call("PUT", "kv/app/before", "stray")
@@ -240,11 +225,9 @@ def strays_on_the_way_back() -> None:
     machine.call("PUT", "kv/app/two", "22", estate.app_token)
     exporter = estate.follow("export-consul")
     frozen.signal(signal.SIGCONT)
-    ends(frozen, 1)
-    check("taken over" in frozen.err, frozen.err)
+    frozen.stops("taken over")
     estate.call("PUT", "kv/app/during", "stray")
-    ends(exporter, 1)
-    check("app/during" in exporter.err, exporter.err)
+    exporter.stops("app/during")
     equal(estate.call("GET", "kv/app/during?raw"), "stray", "the stray write")
     once(estate, "export-consul", "--overwrite", "--force", code=0)
     machine.call("PUT", "kv/app/three", "3", estate.app_token)
@@ -270,7 +253,7 @@ def large(keys: int = 100_000) -> None:
             machine.to_concord(follower)
         writer = Writer("writer")
         time.sleep(3)
-        say(follower, "force")
+        follower.tell("force")
         until(lambda: follower.out, lambda: f"the keys switch: {follower.err}", 120)  # noqa: B023
         time.sleep(2)
         writer.end()

@@ -312,6 +312,21 @@ def dead_importer() -> None:
     check_doctor_finds_no_move(members)
 
 
+def killed_at_handover() -> None:
+    """Puts both sides as an importer leaves them that dies just after the switch. A second run closes etcd."""
+    etcd, member, words = way_in()
+    following(*words).force()
+    run(*etcdctl(etcd), "alarm", "disarm")
+    call(etcd, "maintenance/alarm", action="ACTIVATE", memberID=str(int.from_bytes(b"concord")), alarm="NOSPACE")
+    (move,) = member.get("/v1/moves")["moves"]
+    del move["reported_ms"]
+    note = json.dumps(json.loads(move["note"]) | {"isSealed": None})
+    member.call("PUT", "/v1/moves", move | {"run": "8000000000000001", "replaces": move["run"], "note": note})
+    check("interrupted" in concord(*words, code=3), "the second run does not speak of the first")
+    check_refuses_writes(etcd)
+    concord(*words)
+
+
 install = install_etcd
 CASES = [forgotten, forgotten_back, forced, forced_back, forced_with_users, forced_prefix, early, early_prefix,
-         early_back, wiped, wiped_prefix, new_leader, dead_importer]
+         early_back, wiped, wiped_prefix, new_leader, dead_importer, killed_at_handover]

@@ -1,4 +1,4 @@
-"""What the moves from and to etcd and ZooKeeper share."""
+"""What the moves from and to etcd, ZooKeeper and Consul share."""
 import contextlib
 import json
 import re

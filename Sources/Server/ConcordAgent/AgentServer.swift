@@ -127,18 +127,22 @@ final class AgentServer {
         if awaitedCount == 0 { agent.log.info("agent_took_ports") }
     }
 
-    /// The operator should learn before Consul's agent stops if this one could not pass requests on.
+    /// The operator should learn before Consul's agent stops if this one could not take its place.
     private func keepTryingConsul() {
         requests.passage.ask { [self] order in
-            let report = { [self] (reason: String?) in
-                agent.loop.post(.fault(.consul, reason.map { "it cannot reach Consul; check --consul-ca: \($0)" }))
-                guard awaitedCount > 0 || reason != nil else { return }
+            let report = { [self] (fault: String?) in
+                agent.loop.post(.fault(.consul, fault))
+                guard awaitedCount > 0 || fault != nil else { return }
                 events.after(AgentLimits.watchMilliseconds) { [self] in keepTryingConsul() }
             }
             if let order, order.passage == .pass {
-                requests.passage.tryConsul(order, then: report)
+                requests.passage.tryConsul(order, hasAnonymousToken: agent.anonymousToken != nil, then: report)
             } else {
-                report(nil)
+                let isSplit = awaitedCount > 0 && order?.passage == .own
+                report(
+                    isSplit
+                        ? "another program, such as Consul's agent, has its ports although the keys are in Concord; stop and disable that"
+                        : nil)
             }
         }
     }

@@ -56,6 +56,10 @@ package enum CopyLimits {
     static let overlapMilliseconds: UInt64 = 1500
     /// The same for an agent of Consul, which delays its first report at random.
     static let consulOverlapMilliseconds: UInt64 = 5000
+    /// How often Consul's members are looked at for agents that have been replaced.
+    static let pruneMilliseconds: UInt64 = 3000
+    /// The skipped external nodes that a move remembers.
+    package static let skippedNodesMax = 200
     static let tokensMilliseconds: UInt64 = 1000
 
     /// The znodes that are read from both sides at once. Each may have a megabyte.

@@ -70,13 +70,33 @@ final class ConsulPassage {
         }
     }
 
-    /// - Parameter finish: gets why Consul is out of reach, if it is.
-    func tryConsul(_ order: PassageOrder, then finish: @escaping (String?) -> Void) {
-        send(MemberRequest(method: .get, target: Array("/v1/status/leader".utf8)), order, while: { true }) { answer in
+    /// - Parameter finish: gets why this agent cannot stand in for Consul's, if it cannot.
+    func tryConsul(_ order: PassageOrder, hasAnonymousToken: Bool, then finish: @escaping (String?) -> Void) {
+        let unreachable = "it cannot reach Consul; check --consul-ca: "
+        send(MemberRequest(method: .get, target: Array("/v1/catalog/services".utf8)), order, while: { true }) {
+            [self] answer in
             switch answer {
-            case .success(let response): finish(response.status == 200 ? nil : response.complaint)
-            case .failure(let failure): finish(failure.reason)
+            case .failure(let failure): finish(unreachable + failure.reason)
+            case .success(let response) where response.status != 200: finish(unreachable + response.complaint)
+            // Consul lists no service to a caller without rights.
+            case .success(let response) where hasAnonymousToken || !response.body.contains(UInt8(ascii: ":")):
+                finish(nil)
+            case .success: tryAnonymousLookup(then: finish)
             }
+        }
+    }
+
+    private func tryAnonymousLookup(then finish: @escaping (String?) -> Void) {
+        var request = MemberRequest(method: .get, target: Array("/v1/services".utf8))
+        request.add("Concord-Machine", loop.standing.header.text)
+        let deadline = events.now + AgentLimits.passageMilliseconds
+        link.call(request, OfferTerms(isRepeatable: true), use: .brief, while: { [self] in events.now < deadline }) {
+            answer in
+            let isRefused = [401, 403].contains((try? answer.get())?.status)
+            finish(
+                isRefused
+                    ? "Consul answers lookups without a token, and this agent would not; give it --anonymous-token-file"
+                    : nil)
         }
     }
 

@@ -32,6 +32,7 @@ package final class CatalogBridge {
     private lazy var toConcord = ExternalCopier(to: concord) { [unowned self] in warn($0) }
     /// Whether the external services have been copied for the switch, after which the target may change them.
     private var hasSettled = false
+    private var pruned: (names: Set<String>, at: UInt64) = ([], 0)
     private var stragglers: [CatalogView.InstanceID: Straggler] = [:]
     /// Since when each machine has had both agents, and what has last been said of it.
     private var overlaps: [String: (since: UInt64, line: String?)] = [:]
@@ -51,7 +52,10 @@ package final class CatalogBridge {
     package var awaitedInstances: [String] { stragglers.keys.sorted().map { "\($0.id) on \($0.node)" } }
 
     /// The external nodes that have not come along whole.
-    package var skippedCount: Int { (isImport ? toConcord : toConsul).refused.count }
+    package var skippedNodes: [String] { (isImport ? toConcord : toConsul).refused.sorted() }
+
+    /// Leaves these external nodes in Consul as they are.
+    package func spare(_ names: [String]) { toConsul.spared = Set(names) }
 
     /// - Parameter isLast: whether the keys are about to change sides.
     package func step(now: UInt64, isLast: Bool = false) throws(CopyFailure) {
@@ -70,6 +74,7 @@ package final class CatalogBridge {
                 inConsul.keep(
                     mirrors(of: ours, beside: theirs, withExternal: isImport, node: node), in: theirs, now: now))
         try keepStandIns(inConcord: ours, for: theirs, machines, hosting: Set(forConcord.map { $0.node.lowercased() }))
+        try pruneFormerAgents(of: machines, in: theirs, now: now)
         try keepStandIns(inConsul: theirs, for: machines, ours)
         try carryMaintenance(from: theirs, to: ours, onBothSides: isImport ? both : [])
         hasSettled = hasSettled || isLast
@@ -176,7 +181,9 @@ package final class CatalogBridge {
             if isImport { waits += machines[name]?.agent?.faults ?? [] }
             if !hasConsulKeys { waits.append("the keys must go back first") }
             let advice =
-                late.isEmpty ? "" : " Then \(late.joined(separator: ", ")) must register again, within \(CopyLimits.stragglerMilliseconds / 1000) s."
+                late.isEmpty
+                ? ""
+                : " Then \(late.joined(separator: ", ")) must register again, within \(CopyLimits.stragglerMilliseconds / 1000) s."
             let line =
                 waits.isEmpty
                 ? "\(name) has both agents. You can stop \(old)'s.\(advice)"
@@ -212,6 +219,22 @@ package final class CatalogBridge {
             $1.isStandIn && wanted[$0] == nil && !occupied.contains($0) && $1.maintenance == nil
         }
         _ = try concord.send(unused.keys.sorted().map { .put("catalog/deregister", ["Node": GoJSON($0)]) })
+    }
+
+    /// While Consul remembers an agent that has left, it removes the node of that name once a minute, with its sessions.
+    private func pruneFormerAgents(of machines: [String: Machine], in view: CatalogView, now: UInt64)
+        throws(CopyFailure)
+    {
+        let converted = Set(machines.filter { $1.status == "alive" && $1.departure == nil && !view.isAlive($0) }.keys)
+        guard !converted.isEmpty, converted != pruned.names || now >= pruned.at + CopyLimits.pruneMilliseconds else {
+            return
+        }
+        // Serf's numbers for `left` and `failed`.
+        let former = try consul.json(for: .get("agent/members")).elements.filter {
+            converted.contains($0["Name"].asText.lowercased()) && [3, 4].contains($0["Status"].asIndex)
+        }
+        _ = try consul.send(former.map { .put("agent/force-leave/\($0["Name"].asText.inURL)?prune") })
+        pruned = (converted, now)
     }
 
     /// Lets the names of Concord's machines resolve, and gives their sessions a check that fails when they die.

@@ -71,7 +71,7 @@ final class ConsulKeys {
             guard try read(exactly: [name]).isEmpty,
                 try remote.json(for: .get("kv/?keys")).elements.contains(where: { $0.string == name })
             else { continue }
-            throw .refused(
+            throw .unavailable(
                 "the key \(Key(consul: name).quotedConsulKey) is no UTF-8, so \(remote.name) cannot list it; rename it")
         }
         return names.filter { !$0.elementsEqual(Self.markerName.utf8) }.map(Key.init(consul:)).sorted()
@@ -102,6 +102,10 @@ final class ConsulKeys {
         for change in changes { set(change.name, to: change.new) }
         index = head
         return changes.sorted { $0.name < $1.name }
+    }
+
+    func isCurrent(_ entry: ConsulKey) throws(CopyFailure) -> Bool {
+        try read(exactly: [entry.name.consulKey]).first?.index == entry.index
     }
 
     func set(_ name: Key, to entry: ConsulKey?) {

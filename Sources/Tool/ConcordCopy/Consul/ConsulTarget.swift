@@ -18,6 +18,7 @@ package final class ConsulTarget: CopyTarget {
     /// Does what belongs to the move besides its keys. The flag says that the source is closed, and nothing may be put off.
     package var carryAlong: (_ now: UInt64, _ isLast: Bool) throws(CopyFailure) -> Void = { _, _ in }
     private let keys: ConsulKeys
+    private let source: ConsulSource
     private let claim: MoveClaim
     private let fence: ConsulFence
     private let keeper: any ConsulGuard
@@ -30,6 +31,7 @@ package final class ConsulTarget: CopyTarget {
     ) {
         keys = ConsulKeys(remote, keepsValues: false)
         self.claim = claim
+        self.source = source
         self.fence = fence
         keeper =
             remote.isConcord
@@ -60,7 +62,7 @@ package final class ConsulTarget: CopyTarget {
 
     package func write(_ changes: [CopiedChange<ConsulKey>]) throws(CopyFailure) {
         var (parts, bytes) = ([[CopiedChange<ConsulKey>]](), 0)
-        for change in changes {
+        for change in changes where try admits(change) {
             bytes += change.stepBytes
             if parts.last?.count ?? .max >= CopyLimits.consulStepsMax - 1 || bytes > CopyLimits.consulTransactionBytes {
                 parts.append([])
@@ -69,6 +71,17 @@ package final class ConsulTarget: CopyTarget {
             parts[parts.count - 1].append(change)
         }
         try keeper.write(parts)
+    }
+
+    /// Any program can write a key that does not fit. So that holds the move up until the key has changed, but does not end it.
+    private func admits(_ change: CopiedChange<ConsulKey>) throws(CopyFailure) -> Bool {
+        guard let entry = change.entry else { return change.name.consulKey.count <= ConsulLimits.keyBytesMax }
+        guard !entry.fits else { return true }
+        guard try source.keys.isCurrent(entry) else { return false }
+        throw .unavailable(
+            "the key \(entry.name.quotedConsulKey) does not fit, so delete or change it: a name has at most \(ConsulLimits.keyBytesMax) bytes, "
+                + "and a value \(ConsulLimits.valueBytesMax), or three quarters of that if its name cannot stand in a URL"
+        )
     }
 
     package func count() throws(CopyFailure) -> UInt64 { UInt64(try keys.listNames().count) }
@@ -106,14 +119,15 @@ extension CopiedChange<ConsulKey> {
 }
 
 extension ConsulKey {
+    fileprivate var fits: Bool {
+        guard name.consulKey.count <= ConsulLimits.keyBytesMax else { return false }
+        return !CopiedChange(name: name, entry: self).isLarge
+            || Key.isCleanInURL(name.consulKey) && Base64.decode(value)?.count ?? 0 <= ConsulLimits.valueBytesMax
+    }
+
     /// A value that does not fit a transaction in Base64 needs a request of its own.
-    func put(with parameter: String, run: UInt64 = 0) throws(CopyFailure) -> ConsulRequest {
+    func put(with parameter: String, run: UInt64 = 0) -> ConsulRequest {
         let bytes = Base64.decode(value) ?? []
-        guard Key.isCleanInURL(name.consulKey), bytes.count <= ConsulLimits.valueBytesMax else {
-            throw .refused(
-                "the key \(name.quotedConsulKey) does not fit: a value has at most \(ConsulLimits.valueBytesMax) bytes, and "
-                    + "three quarters of that if its name cannot stand in a URL")
-        }
         return ConsulRequest(
             method: "PUT", target: "kv/\(Key.inURL(name.consulKey))?flags=\(flags)\(parameter)", body: bytes, run: run)
     }
@@ -164,8 +178,8 @@ private final class ClaimedKeys: ConsulGuard {
 
     func write(_ parts: [[CopiedChange<ConsulKey>]]) throws(CopyFailure) {
         try claim.write { run throws(CopyFailure) in
-            let requests = try parts.map { part throws(CopyFailure) -> ConsulRequest in
-                if part[0].isLarge, let entry = part[0].entry { return try entry.put(with: "", run: run) }
+            let requests = parts.map { part -> ConsulRequest in
+                if part[0].isLarge, let entry = part[0].entry { return entry.put(with: "", run: run) }
                 return .put("txn", .array(part.map { $0.step(replacing: nil) }), run: run)
             }
             for response in try keys.remote.send(requests) where !response.isSuccess {

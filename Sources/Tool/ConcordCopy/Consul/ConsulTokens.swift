@@ -225,8 +225,10 @@ package final class ConsulTokens {
         }
         for index in probes.indices { probes[index].request.token = probes[index].secret }
         let rotated = Set(
-            zip(probes, try concord.send(probes.map(\.request))).filter { $1.body[...].equals("ACL not found") }.map(
-                \.0.id))
+            zip(probes, try concord.send(probes.map(\.request)))
+                .filter {
+                    $1.body[...].equals("ACL not found") || held[$0.id]?["previous_expires_in_ms"].isNull == false
+                }.map(\.0.id))
         for token in carried where held[token.id] == nil || rotated.contains(token.id) {
             guard token.json["AccessorID"].asText != ownAccessor else {
                 warn(
@@ -236,13 +238,13 @@ package final class ConsulTokens {
             }
             try consul.json(
                 for: ConsulRequest(method: "DELETE", target: "acl/token/\(token.json["AccessorID"].asText)"))
-            say("Deleted \(token.title) in Consul, since Concord has revoked it.")
+            say("Deleted \(token.title) in Consul, since Concord has revoked or rotated it.")
         }
         let (ids, roles) = (Set(tokens.map(\.id)).subtracting(rotated), try list("roles", by: "name"))
         for (id, token) in held.sorted(by: { $0.key < $1.key }) where !ids.contains(id) {
             let rights = token["roles"].elements.flatMap { roles[$0.asText]?["rights"].elements ?? [] }
             guard rights.contains(where: { $0["scope"].asText == "consul" }) else { continue }
-            warn("Consul does not know the token \(id), whose programs need one of Consul's before the keys go back")
+            warn("Consul does not know the token \(id), whose programs need one of Consul's once the keys are back")
         }
     }
 

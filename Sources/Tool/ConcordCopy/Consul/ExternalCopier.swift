@@ -8,6 +8,8 @@ final class ExternalCopier {
     private let complain: (String) -> Void
     /// The registrations that each node has been sent.
     private var sent: [String: [[UInt8]?]] = [:]
+    /// The target's nodes that have more than their copies at the source.
+    var spared: Set<String> = []
     private(set) var refused: Set<String> = []
 
     init(to target: any RemoteConsul, complain: @escaping (String) -> Void) {
@@ -18,7 +20,8 @@ final class ExternalCopier {
     /// - Parameter adoptedIndex: the target's external nodes that have not changed since are copies too.
     func copy(_ source: CatalogView, to held: CatalogView, adoptedIndex: UInt64, isLast: Bool) throws(CopyFailure) {
         func isOwn(_ node: CatalogView.Node) -> Bool {
-            node.isCopy || node.isExternal && (node.index <= adoptedIndex || sent[node.name.lowercased()] != nil)
+            guard !spared.contains(node.name.lowercased()) else { return false }
+            return node.isCopy || node.isExternal && (node.index <= adoptedIndex || sent[node.name.lowercased()] != nil)
         }
         let (theirs, ours) = (
             Dictionary(grouping: source.instances) { $0.key.node }, Dictionary(grouping: held.instances) { $0.key.node }

@@ -75,6 +75,8 @@ final class MarkedKeys: ConsulGuard {
     }
 
     func write(_ parts: [[CopiedChange<ConsulKey>]]) throws(CopyFailure) {
+        // A cluster that has been restored must not take anything from the copy.
+        try claim.write { _ in }
         for part in parts {
             try tend(isLast: false)
             // Consul does not tell the true index of a key that a step has left as it was.
@@ -129,7 +131,7 @@ final class MarkedKeys: ConsulGuard {
 
     private func put(_ change: CopiedChange<ConsulKey>) throws(CopyFailure) -> [Key: UInt64] {
         guard let entry = change.entry else { return try transact([change]) }
-        let request = try entry.put(with: "&cas=\(keys.entries[change.name]?.index ?? 0)")
+        let request = entry.put(with: "&cas=\(keys.entries[change.name]?.index ?? 0)")
         let known = exchange(&markerIndex, with: nil)
         guard try remote.json(for: request).isTrue,
             let written = try remote.json(for: .get("kv/\(Key.inURL(change.name.consulKey))")).elements.first.map(

@@ -8,7 +8,9 @@ package struct EtcdAccounts: Equatable {
     package var users: [String: Set<String>] = [:]
 
     /// Takes the place of `root`, which in Concord has the rights on all other data too.
-    package static let rootStandIn = "etcd-root"
+    package var rootStandIn: String {
+        sequence(first: "etcd-root") { $0 + "-all" }.first { roles[$0].map { $0 == [.all] } ?? true } ?? ""
+    }
 
     package init() {}
 
@@ -33,8 +35,8 @@ package struct EtcdAccounts: Equatable {
         // Concord's own role `admin` is not listed.
         let special = Set(["root"] + (roles["admin"] == nil ? ["admin"] : []))
         for (user, granted) in users where !granted.isDisjoint(with: special) {
-            accounts.users[user] = granted.subtracting(special).union([Self.rootStandIn])
-            accounts.roles[Self.rootStandIn] = [.all]
+            accounts.users[user] = granted.subtracting(special).union([rootStandIn])
+            accounts.roles[rootStandIn] = [.all]
         }
         if !scope.isWhole { accounts.roles = accounts.roles.mapValues { Set($0.flatMap(scope.parts)) } }
         guard dropsIdle else { return accounts }

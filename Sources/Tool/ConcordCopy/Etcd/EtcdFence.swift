@@ -55,7 +55,8 @@ package final class EtcdFence: SourceFence {
             try remote.revoke(Set(ids))
         }
         // The run that has raised the first alarm may have been killed since.
-        if try hasRaisedAlarm || closer == nil && hasAlarm(RemoteAlarm.noSpace, isOwn: true) { _ = try remote.reply(in: raise(RemoteAlarm.corrupt)) }
+        if !hasRaisedAlarm, closer == nil { hasRaisedAlarm = try hasAlarm(RemoteAlarm.noSpace, isOwn: true) }
+        if hasRaisedAlarm { _ = try remote.reply(in: raise(RemoteAlarm.corrupt)) }
         _ = try closer?.seal()
         return try outlast(revoked)
     }

@@ -38,7 +38,7 @@ package final class EtcdImportTarget: CopyTarget {
     }
 
     private static let advice =
-        "to move in beside them, name the new keys with --prefix, and to delete an unfinished import, use --abandon"
+        "delete them with 'etcdctl del' and 'etcdctl lease revoke', move in beside them with --prefix, or give an unfinished import up with --abandon"
 
     package func tend(now: UInt64, position: UInt64, isLast: Bool) throws(CopyFailure) {
         claim.move.position = position

@@ -131,6 +131,14 @@ package final class EtcdMarker: EtcdGuard {
 
     // MARK: The marker
 
+    /// Whether there are keys, and no unfinished copy of them.
+    package static func hasHandedOver(_ scope: KeyScope, at remote: any RemoteEtcd) throws(CopyFailure) -> Bool {
+        guard try remote.reply(to: .read(RemoteCall.Read(EtcdRange(scope.marker), limit: 1))).entries.isEmpty else {
+            return false
+        }
+        return try EtcdSource(remote, scope: scope).hasKeys()
+    }
+
     /// Deletes the marker, so that no run writes any more. The keys stay, since a program may be using them.
     package static func abandon(_ scope: KeyScope, at remote: any RemoteEtcd) throws(CopyFailure) {
         let found = try remote.reply(to: .read(RemoteCall.Read(EtcdRange(scope.marker), limit: 1)))

@@ -51,6 +51,15 @@ package final class MoveClaim {
         return same
     }
 
+    /// Refuses keys that have left before, or are leaving for another target.
+    package func refuseOtherExport(_ earlier: Move?) throws(CopyFailure) {
+        guard let earlier, earlier.stage == .finished || Set(earlier.peers).isDisjoint(with: move.peers) else { return }
+        throw .refused(
+            "the keys \(earlier.subject) \(earlier.stage == .finished ? "have moved" : "are moving") to \(earlier.peerName) at "
+                + "\(earlier.peers.joined(separator: ",")); to export them anew, run 'concord moves end \(earlier.name)' first"
+        )
+    }
+
     /// Returns the finished move by which these keys have come from the other side.
     func findArrival() throws(CopyFailure) -> Move? { try survey().others.first { $0.direction == .inward } }
 
@@ -77,11 +86,12 @@ package final class MoveClaim {
 
     /// Records that the source of a finished import has been sealed, and that the operator has been told the result.
     /// - Parameter position: the source's, if the seal has changed it.
-    package func markSealed(at position: UInt64? = nil) throws(CopyFailure) {
+    package func markSealed(at position: UInt64? = nil, isRehearsal: Bool) throws(CopyFailure) {
         guard move.direction == .inward, let finished = try findEarlier(), !finished.holdsKeys else { return }
         (move, note) = (finished, MoveNote(of: finished))
         move.position = position ?? move.position
         note.isSealed = true
+        note.isRehearsal = isRehearsal
         try begin(after: finished)
     }
 

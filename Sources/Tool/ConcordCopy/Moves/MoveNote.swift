@@ -17,6 +17,10 @@ package struct MoveNote: Codable, Equatable, Sendable {
     package var hasOverwritten: Bool?
     /// Whether a run has seen an import through to its end, after the handover.
     package var isSealed: Bool?
+    /// Whether it has left its source in use.
+    package var isRehearsal: Bool?
+    /// The external nodes of Consul that have not come along whole, and that the way back must leave alone.
+    package var skippedNodes: [String]?
 
     init() {}
 

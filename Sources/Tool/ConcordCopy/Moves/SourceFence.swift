@@ -67,9 +67,15 @@ package final class ClusterFence: SourceFence {
     package func tend(now: UInt64) throws(CopyFailure) { try claim.tend(now: now) }
 
     package func close(now: UInt64) throws(CopyFailure) -> SourceClosure? {
+        let earlier: Move?
+        do { earlier = try claim.findEarlier() } catch {
+            guard case .refused(let reason) = error, !claim.hasBegun else { throw error }
+            return .open(reason: reason)
+        }
+        try claim.refuseOtherExport(earlier)
         claim.move.stage = .closed
-        do { try claim.begin(after: try claim.findEarlier()) } catch {
-            guard case .refused(let reason) = error else { throw error }
+        do { try claim.hasBegun ? claim.report(.closed) : claim.begin(after: earlier) } catch {
+            guard case .refused(let reason) = error, !claim.hasBegun else { throw error }
             return .open(reason: reason)
         }
         return .closed(reopening: "concord moves end \(String(claim.move.id, radix: 16))")

@@ -26,6 +26,8 @@ package final class EnsembleTarget: TreeTarget {
 
     package let sequenceStepMax = CopyLimits.sequenceStepMax
     package let hasAdoptedNodes = false
+    /// May refuse nodes whose values anybody will be able to read.
+    package var admitPublic: ([Key]) throws(CopyFailure) -> Void = { _ in }
     private let tree: EnsembleTree
     private let needsRisingZxids: Bool
     private let overwrites: Bool
@@ -40,14 +42,15 @@ package final class EnsembleTarget: TreeTarget {
     private var isResumed = false
     private var mayHaveFinished = false
 
-    /// - Parameter origin: the path of the source's top.
+    /// - Parameter origin: names the source's cluster and top.
     /// - Parameter overwrites: whether to undo what others have written before this run.
     /// - Parameter packetBytesMax: the servers' `jute.maxbuffer`.
     package init(
-        _ tree: EnsembleTree, origin: Key, needsRisingZxids: Bool, overwrites: Bool, packetBytesMax: Int, random: UInt64
+        _ tree: EnsembleTree, origin: String, needsRisingZxids: Bool, overwrites: Bool, packetBytesMax: Int,
+        random: UInt64
     ) {
         self.tree = tree
-        state = Marker(task: "\(origin.text) to \(tree.top.text)", run: random, own: OwnWrites(through: 0))
+        state = Marker(task: "\(origin) to \(tree.top.text)", run: random, own: OwnWrites(through: 0))
         self.needsRisingZxids = needsRisingZxids
         self.overwrites = overwrites
         self.packetBytesMax = packetBytesMax
@@ -61,7 +64,9 @@ package final class EnsembleTarget: TreeTarget {
         isResumed = found != nil
         if let found {
             guard found.marker?.task == state.task else {
-                throw .refused("\(remote.name) holds an unfinished copy of another path; see \(Self.marker.text)")
+                throw .refused(
+                    "\(remote.name) holds an unfinished copy of another path, or of another or a restored cluster; see \(Self.marker.text)"
+                )
             }
             firstZxid = UInt64(clamping: found.stat.stamp.created)
             state.landmarks = found.marker?.landmarks
@@ -139,6 +144,11 @@ package final class EnsembleTarget: TreeTarget {
     }
 
     package func write(_ writes: [MirroredWrite]) throws(CopyFailure) {
+        let open = writes.map(\.wanted).filter { node in
+            node.value?.isEmpty == false
+                && node.acl.entries.contains { $0.identity == .anyone && $0.permissions.contains(.read) }
+        }
+        if !open.isEmpty { try admitPublic(open.map(\.key)) }
         var steps: [Step] = []
         var aclChanges: [Step] = []
         for write in writes {
@@ -179,6 +189,13 @@ package final class EnsembleTarget: TreeTarget {
         try outrun(position)
         if exchange(&mayHaveFinished, with: true), try readMarker() == nil { return }
         try run([Step(key: Self.marker, request: .delete(Self.marker))])
+    }
+
+    /// Whether there are nodes, and no unfinished copy.
+    package func hasHandedOver() throws(CopyFailure) -> Bool {
+        guard try readMarker() == nil, case .node(let top) = try tree.read([NodeVisit(.root, listsChildren: true)])[0]
+        else { return false }
+        return top.children?.isEmpty == false || top.contents.value?.isEmpty == false
     }
 
     private func readMarker() throws(CopyFailure) -> (marker: Marker?, stat: RemoteStat)? {

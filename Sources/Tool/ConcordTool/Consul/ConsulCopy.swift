@@ -15,6 +15,9 @@
             var index: UInt64
         }
 
+        /// How often revocations go back while machines do. Each time costs a request for each token.
+        private static let revocationsMilliseconds: UInt64 = 3000
+
         let tool: Tool
         let flags: ConsulFlags
         let isImport: Bool
@@ -35,9 +38,10 @@
             )
             defer { bridge.stop() }
             if let finished = try run.retrying({ () throws(CopyFailure) in try examine(consul, tokens, claim) }) {
-                guard isImport else { return try goOnBridging(run, bridge) }
+                claim.note = MoveNote(of: finished)
+                guard isImport else { return try goOnBridging(run, bridge, tokens) }
                 let code = try report(after: finished, run, source, fence, claim)
-                try endBridge(bridge, run)
+                try endBridge(bridge, run, tokens)
                 return code
             }
             let target = ConsulTarget(
@@ -54,17 +58,22 @@
                 }
                 if !hasBegun {
                     let index = isImport ? 0 : claim.note.catalogIndex ?? 0
-                    try bridge.use { $0.adoptedIndex = index }
+                    try bridge.use { [skipped = isImport ? [] : claim.note.skippedNodes ?? []] in
+                        $0.adoptedIndex = index
+                        $0.spare(skipped)
+                    }
                     bridge.begin()
                     hasBegun = true
                 }
                 guard isLast else { return }
                 let index = try switchExternalServices(bridge)
-                if isImport { claim.note.catalogIndex = index }
+                guard isImport else { return }
+                claim.note.catalogIndex = index
+                claim.note.skippedNodes = Array(try bridge.use(\.skippedNodes).prefix(CopyLimits.skippedNodesMax))
             }
             var copier = Copier(from: source, to: target, fence: fence, goal: .follow)
             let end = try run.run(&copier)
-            let skipped = (try? bridge.use(\.skippedCount)) ?? 0
+            let skipped = (try? bridge.use(\.skippedNodes.count)) ?? 0
             let output = Output(keys: end.progress.entries, tokens: tokens.count, index: end.progress.position)
             let summary =
                 "\(isImport ? "Imported" : "Exported") \(output.keys) keys"
@@ -72,7 +81,7 @@
             let code = end.report(
                 output, summary: summary + ", equal to \(end.sourceName)'s at index \(output.index).",
                 skips: skipped > 0, by: tool)
-            try endBridge(bridge, run)
+            try endBridge(bridge, run, tokens)
             return code
         }
 
@@ -106,7 +115,9 @@
             }
         }
 
-        private func report(after move: Move, _ run: CopyRun, _ source: ConsulSource, _ fence: ConsulFence, _ claim: MoveClaim)
+        private func report(
+            after move: Move, _ run: CopyRun, _ source: ConsulSource, _ fence: ConsulFence, _ claim: MoveClaim
+        )
             throws(ConcordError) -> ExitCode
         {
             let late = try run.retrying { () throws(CopyFailure) in try source.lateWrites(after: move.position) }
@@ -114,30 +125,36 @@
             guard MoveNote(of: move).isSealed != true else { return code }
             try run.retrying { () throws(CopyFailure) in
                 _ = try fence.seal()
-                try claim.markSealed(at: late == nil ? source.head() : nil)
+                try claim.markSealed(at: late == nil ? source.head() : nil, isRehearsal: tool.keepsSourceOpen)
             }
             return code
         }
 
-        private func goOnBridging(_ run: CopyRun, _ bridge: BridgeThread) throws(ConcordError) -> ExitCode {
+        private func goOnBridging(_ run: CopyRun, _ bridge: BridgeThread, _ tokens: ConsulTokens) throws(ConcordError)
+            -> ExitCode
+        {
             say("The keys are in Consul already.")
             try? bridge.use { $0.hasConsulKeys = true }
             if tool.followsSource { bridge.begin() }
-            try endBridge(bridge, run)
+            try endBridge(bridge, run, tokens)
             return .success
         }
 
         /// On the way back, the machines move after the keys.
-        private func endBridge(_ bridge: BridgeThread, _ run: CopyRun) throws(ConcordError) {
+        private func endBridge(_ bridge: BridgeThread, _ run: CopyRun, _ tokens: ConsulTokens) throws(ConcordError) {
             if !isImport {
+                try run.retrying(tokens.carryRevocationsBack)
                 guard tool.followsSource else {
                     return say("To take machines back one at a time, run this again with --follow.")
                 }
                 try run.retrying { () throws(CopyFailure) in try bridge.use { $0.hasConsulKeys = true } }
-                var shown: [String]?
+                var (shown, tokensAt) = ([String]?.none, bridge.now)
                 while shown?.isEmpty != true {
                     Thread.sleep(forTimeInterval: 0.5)
                     let remaining = try run.retrying { () throws(CopyFailure) in try bridge.use(\.remaining) }
+                    if remaining.isEmpty || bridge.now >= tokensAt, (try? tokens.carryRevocationsBack()) != nil {
+                        tokensAt = bridge.now + Self.revocationsMilliseconds
+                    }
                     guard bridge.hasSucceeded, remaining != shown else { continue }
                     shown = remaining
                     guard !remaining.isEmpty else { continue }
@@ -162,7 +179,9 @@
             let end = bridge.now + CopyLimits.stragglerMilliseconds
             func awaited() -> [String] { (try? bridge.use(\.awaitedInstances)) ?? [] }
             guard case let names = awaited(), !names.isEmpty else { return }
-            say("The keys have moved. Waiting for these to register again: \(names.prefix(10).joined(separator: ", ")).")
+            say(
+                "The keys have moved. Waiting for these to register again: \(names.prefix(10).joined(separator: ", "))."
+            )
             while bridge.now < end, !awaited().isEmpty { Thread.sleep(forTimeInterval: 0.2) }
         }
 

@@ -40,16 +40,26 @@
             let (from, to) = isImport ? (etcd, cluster) : (cluster, etcd)
             let source = EtcdSource(from, scope: scope)
             let run = try CopyRun(tool, claim, sourceName: from.name, terms: .keys, keepsOpen: keepsOpen)
-            if !isImport { try checkExport(run, from: cluster, claim) }
-            let staysOpen = parsed[ToolDeclaration.keepsSourceOpen]
+            let earlier = isImport ? nil : try checkExport(run, from: cluster, claim)
+            let staysOpen = tool.keepsSourceOpen
             let closer: (any SourceFence)? =
                 staysOpen ? OpenSource(because: "--keep-source-open says so") : isImport ? nil : ClusterFence(claim)
             let fence = EtcdFence(of: source, target: to, closer: closer, endsLeases: !staysOpen)
             if isImport, let code = try reportIfFinished(run, source, fence, to: cluster, claim) { return code }
-            let credentials = EtcdCredentials(tool, from: from, to: to, scope: scope, claim: isImport ? claim : nil)
+            if let earlier, earlier.stage == .closed,
+                try run.retrying({ () throws(CopyFailure) in try EtcdMarker.hasHandedOver(scope, at: etcd) })
+            {
+                return try run.retrying { () throws(CopyFailure) in
+                    try claim.finish(after: earlier, sealing: fence, by: tool)
+                }
+            }
+            let credentials = EtcdCredentials(tool, from: from, to: to, scope: scope, claim: claim)
             func move(to target: some CopyTarget<EtcdKeyValue>) throws(ConcordError) -> CopyEnd {
                 var copier = Copier(from: source, to: target, fence: fence, goal: .follow)
-                var end = try run.run(&copier, onceBegun: credentials.carry)
+                var end = try run.run(&copier) { () throws(CopyFailure) in
+                    if !isImport, !staysOpen { try record(claim, after: earlier) }
+                    try credentials.carry()
+                }
                 // A user may have been deleted meanwhile.
                 do { try run.retrying(credentials.carry) } catch { end.failure = end.failure ?? error.detail }
                 return end
@@ -69,6 +79,14 @@
             return report(try move(to: target), leases: target.leasesCount)
         }
 
+        /// Lets a later run of an export know the users that this one makes. Without the right to that, it goes on unrecorded.
+        private func record(_ claim: MoveClaim, after earlier: Move?) throws(CopyFailure) {
+            guard !claim.hasBegun else { return }
+            claim.note = MoveNote(of: earlier)
+            claim.move.stage = earlier?.stage ?? .copying
+            do { try claim.begin(after: earlier) } catch { guard case .refused = error else { throw error } }
+        }
+
         /// Names the late writes of a source whose keys have arrived before.
         private func reportIfFinished(
             _ run: CopyRun, _ source: EtcdSource, _ fence: EtcdFence, to cluster: EtcdRemote, _ claim: MoveClaim
@@ -82,18 +100,21 @@
                 let isSealed = MoveNote(of: earlier).isSealed == true
                 if !isSealed { _ = try fence.seal() }
                 let late = try source.lateWrites(after: earlier.position)
-                defer { if !isSealed { try? claim.markSealed() } }
+                defer { if !isSealed { try? claim.markSealed(isRehearsal: tool.keepsSourceOpen) } }
                 return CopyEnd.report(late: late?.map(\.quotedEtcdKey), at: "etcd", after: earlier, by: tool)
             }
         }
 
-        private func checkExport(_ run: CopyRun, from cluster: EtcdRemote, _ claim: MoveClaim) throws(ConcordError) {
+        /// - Returns: the unfinished export that this one goes on with.
+        private func checkExport(_ run: CopyRun, from cluster: EtcdRemote, _ claim: MoveClaim) throws(ConcordError)
+            -> Move?
+        {
             let stranger = EtcdSource(try remoteEtcd(asStranger: true), scope: KeyScope(prefixes: prefixes))
-            try run.retrying { () throws(CopyFailure) in
-                try claim.refuseUnfinishedImport()
+            return try run.retrying { () throws(CopyFailure) in
+                let earlier = try claim.examineExport()
                 guard !parsed[ToolDeclaration.allowsOpenTarget], try cluster.hasAccessControl(),
                     (try? stranger.hasKeys()) != nil
-                else { return }
+                else { return earlier }
                 throw .refused(
                     "Concord has access control, and anybody can read this etcd; run 'etcdctl auth enable' there, let it demand "
                         + "client certificates, or use --allow-unauthenticated")
@@ -125,12 +146,19 @@
                     try claim.begin(after: earlier)
                 } else {
                     try EtcdMarker.abandon(scope, at: target)
+                    if let earlier = try claim.examineExport() {
+                        claim.move.stage = .ended
+                        try claim.begin(after: earlier)
+                    }
                 }
             } catch {
                 switch error {
                 case .refused(let text): throw ConcordError(.invalidArgument, detail: text)
                 case .unavailable(let text): throw ConcordError(.unreachable, detail: text)
                 }
+            }
+            if deletesKeys {
+                tool.console.writeError("If the import had closed etcd, open it with 'etcdctl alarm disarm'.\n")
             }
             let fate = deletesKeys ? "and leases are deleted" : "stay in \(target.name) until you delete them"
             tool.console.print(

@@ -10,12 +10,12 @@
         private let from: EtcdRemote
         private let to: EtcdRemote
         private let scope: KeyScope
-        /// Set for an import, whose move remembers the names that it has made.
-        private let claim: MoveClaim?
+        /// Its move remembers the names that it has made.
+        private let claim: MoveClaim
         private var copy: AccountCopy?
         private var said: Set<String> = []
 
-        init(_ tool: Tool, from: EtcdRemote, to: EtcdRemote, scope: KeyScope, claim: MoveClaim?) {
+        init(_ tool: Tool, from: EtcdRemote, to: EtcdRemote, scope: KeyScope, claim: MoveClaim) {
             self.tool = tool
             self.from = from
             self.to = to
@@ -33,18 +33,25 @@
                     "warning: users and roles do not come along, since these credentials may not read them in \(from.name)"
                 )
             }
-            var wanted = all.narrowed(to: scope, dropsIdle: claim == nil || !scope.isWhole)
-            if claim == nil { wanted.users = try asCertificates(wanted.users) }
-            // etcd never lets a user without a password get one.
-            let password = { [claim] in
-                claim == nil ? Array(TokenText.secret(of: (0..<24).map { _ in .random(in: 0...255) }).utf8) : nil
+            let isExport = claim.move.direction == .outward
+            var wanted = all.narrowed(to: scope, dropsIdle: isExport || !scope.isWhole)
+            if isExport { wanted.users = try asCertificates(wanted.users) }
+            for name in wanted.users.keys.sorted() where Principal.isOfPort(name.utf8) {
+                say(
+                    "warning: the user \(name) does not come along, since in Concord that name stands for all callers of a port"
+                )
+                wanted.users[name] = nil
             }
-            var copy = copy ?? AccountCopy(to: to, note: claim?.note, password: password)
+            // etcd never lets a user without a password get one.
+            let password = {
+                isExport ? Array(TokenText.secret(of: (0..<24).map { _ in .random(in: 0...255) }).utf8) : nil
+            }
+            var copy = copy ?? AccountCopy(to: to, note: claim.note, password: password)
             defer { self.copy = copy }
             let isAllowed = try copy.copy(wanted) { [claim] made throws(CopyFailure) in
-                claim?.note.users = made.users.sorted()
-                claim?.note.roles = made.roles.sorted()
-                try claim?.write { _ in }
+                claim.note.users = made.users.sorted()
+                claim.note.roles = made.roles.sorted()
+                if claim.hasBegun { try claim.write { _ in } }
             }
             guard isAllowed else {
                 return say(
@@ -57,8 +64,8 @@
             say(
                 "These users have come along, and work with a certificate of their name: \(names.joined(separator: ", ")). Passwords "
                     + "cannot be read; set them in \(to.name) with 'etcdctl user passwd'.")
-            if wanted.roles[EtcdAccounts.rootStandIn] != nil {
-                say("Administrators get the role \(EtcdAccounts.rootStandIn), which covers only the keys that move.")
+            if wanted.roles[all.rootStandIn] != nil, copy.roles.contains(all.rootStandIn) {
+                say("Administrators get the role \(all.rootStandIn), which covers only the keys that move.")
             }
         }
 

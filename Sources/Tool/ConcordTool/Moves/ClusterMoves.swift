@@ -8,6 +8,8 @@
     /// The cluster's own API as a copy uses it. Its calls block.
     final class ClusterMoves: MoveRegister {
         private let client: ConcordClient
+        /// The id of the cluster that has answered first. A restore gives it another.
+        private(set) var identity: String?
 
         init(_ tool: Tool) { client = tool.client }
 
@@ -16,14 +18,18 @@
         }
 
         func moves() throws(CopyFailure) -> [Move] {
-            let list = try call { client throws(ConcordError) in
+            let (list, cluster) = try call { client throws(ConcordError) in
                 do throws(ConcordError) {
-                    return try Tool.decode(
-                        MoveListDocument.self, await client.send(TransportRequest(method: "GET", target: "/v1/moves")))
+                    let reply = try await client.send(TransportRequest(method: "GET", target: "/v1/moves"))
+                    return (try Tool.decode(MoveListDocument.self, reply), reply.cluster)
                 } catch  where error.status == 404 {
                     throw ConcordError(
                         .invalidArgument, detail: "a move needs members of this release; upgrade them all first")
                 }
+            }
+            identity = identity ?? cluster
+            guard cluster == identity else {
+                throw .refused("Concord has been restored or replaced during the move; the copy is left as it is")
             }
             return list.moves.compactMap { try? $0.operation().move }
         }
@@ -34,6 +40,7 @@
                     "the cluster's revision cannot be raised above the source's \(operation.move.position); "
                         + "--allow-lower-revisions does without")
             }
+            _ = try moves()
             try send("PUT", "/v1/moves", JSONDocument.encode(MoveDocument(operation)))
         }
 
@@ -63,11 +70,25 @@
     }
 
     extension MoveClaim {
-        /// Refuses to export keys that have not all arrived, unless the caller may not see the moves.
-        func refuseUnfinishedImport() throws(CopyFailure) {
-            do { _ = try findEarlier() } catch {
-                if error.text.contains("belong to an unfinished") { throw error }
+        /// Refuses to export keys that have not all arrived, or that have left before, unless the caller may not see the moves.
+        /// - Returns: the unfinished export of the same keys to the same target.
+        func examineExport() throws(CopyFailure) -> Move? {
+            let earlier: Move?
+            do { earlier = try findEarlier() } catch {
+                guard error.text.hasPrefix("Concord refuses") else { throw error }
+                return nil
             }
+            try refuseOtherExport(earlier)
+            return earlier
+        }
+
+        /// Ends an export whose earlier run has been killed just after the target had taken over.
+        func finish(after earlier: Move, sealing fence: any SourceFence, by tool: Tool) throws(CopyFailure) -> ExitCode
+        {
+            (move, note) = (earlier, MoveNote(of: earlier))
+            try begin(after: earlier)
+            _ = try fence.seal()
+            return CopyEnd.report(late: nil, at: "Concord", after: earlier, by: tool)
         }
     }
 #endif

@@ -1,4 +1,5 @@
 #if SocketTransport
+    import ConcordAPI
     import ConcordCommandLine
     import ConcordCopy
     import ConcordModel
@@ -62,21 +63,31 @@
             }
             for fault in faults { _ = tool.fail(Tool.sanitized(fault), code: .partial) }
             // If this fails, a later run seals the source once more.
-            if aftermath != nil { try? claim.markSealed() }
+            if aftermath != nil { try? claim.markSealed(isRehearsal: tool.keepsSourceOpen) }
             return faults.isEmpty && !skips ? .success : .partial
         }
 
         /// Prints the result of a command whose move had finished before.
         static func report(late: [String]?, at source: String, after move: Move, by tool: Tool) -> ExitCode {
+            let ending = "run 'concord moves end \(move.name)'"
+            let renewal =
+                move.scope == .etcd
+                ? "delete them in Concord with 'etcdctl del', revoke their leases, and \(ending)"
+                : "\(ending), and add --overwrite"
+            if MoveNote(of: move).isRehearsal == true, !tool.keepsSourceOpen {
+                return tool.fail(
+                    "Concord has these keys from a rehearsal with --keep-source-open, and nothing has moved now. To copy them anew, \(renewal)"
+                )
+            }
             let text =
                 "This move has finished before" + (late == nil ? ", and nothing has written to \(source) since." : ".")
             tool.console.print(tool.isJSON ? ToolJSON.text(of: ["late_writes": late]) : text)
-            tool.console.writeError(
-                "To copy these keys anew, run 'concord moves end \(String(move.id, radix: 16))' first.\n")
+            if move.direction == .inward { tool.console.writeError("To copy these keys anew, \(renewal).\n") }
             var faults = late.map { [complaint(aboutLate: $0, at: source)] } ?? []
             if MoveNote(of: move).isSealed != true {
                 faults.append(
-                    "the run that moved the keys was interrupted just afterwards; if it was forced, a lock may have had two holders")
+                    "the run that moved the keys was interrupted just afterwards; if it was forced, a lock may have had two holders"
+                )
             }
             for fault in faults { _ = tool.fail(Tool.sanitized(fault), code: .partial) }
             return faults.isEmpty ? .success : .partial

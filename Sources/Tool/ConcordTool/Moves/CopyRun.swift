@@ -45,7 +45,9 @@
         private let word: FinishWord?
         private let start = ContinuousClock.now
 
-        init(_ tool: Tool, _ claim: MoveClaim, sourceName: String, terms: Terms, keepsOpen: Bool = false) throws(ConcordError) {
+        init(_ tool: Tool, _ claim: MoveClaim, sourceName: String, terms: Terms, keepsOpen: Bool = false)
+            throws(ConcordError)
+        {
             self.tool = tool
             self.sourceName = sourceName
             self.terms = terms
@@ -63,9 +65,14 @@
             var (goodSteps, isPrepared) = (0, false)
             var closedAt: ContinuousClock.Instant?
             while true {
-                copier.goal = try goal()
+                let goal = try goal()
                 let began = ContinuousClock.now
                 do throws(CopyFailure) {
+                    // No source is closed for a move that has been given up meanwhile.
+                    if goal != copier.goal, claim.hasBegun, copier.progress.closure == nil {
+                        try claim.report(claim.move.stage)
+                    }
+                    copier.goal = goal
                     if copier.hasBegun, !isPrepared { try prepare() }
                     isPrepared = copier.hasBegun
                     let outcome = try copier.step(now: UInt64((began - start).wholeMilliseconds))

@@ -16,6 +16,8 @@ extension ToolDeclaration {
         "overwrite", help: "Undo what programs have written to the target before this run.")
     static let allowsOpenTarget = Switch(
         "allow-unauthenticated", help: "Copy a cluster that has access control to a target that anybody can read.")
+    static let endsDespiteAgents = Switch(
+        "force", help: "End it although agents pass their requests for Consul's keys on to Consul.")
     static let moveID = Argument("ID", .text.named("ID"), help: "The move's id, as 'moves list' shows it.")
 
     static let moves = CommandDeclaration(
@@ -30,12 +32,14 @@ extension ToolDeclaration {
                     The keys stay as they are: incomplete after an unfinished import, and outdated after an export. A \
                     command that still runs the move stops.
                     """,
-                arguments: [moveID], examples: [.init("moves end 5c0ffee5", "Open the keys again after an export")]),
+                arguments: [moveID], flags: [endsDespiteAgents],
+                examples: [.init("moves end 5c0ffee5", "Open the keys again after an export")]),
         ])
 }
 
 extension Tool {
     var followsSource: Bool { parsed[ToolDeclaration.followsSource] || parsed[ToolDeclaration.finishFile] != nil }
+    var keepsSourceOpen: Bool { parsed[ToolDeclaration.keepsSourceOpen] }
 
     func manageMoves() async throws(ConcordError) -> ExitCode {
         let list = try await request(MoveListDocument.self, "GET", "/v1/moves")
@@ -65,6 +69,14 @@ extension Tool {
     private func end(among moves: [Move]) async throws(ConcordError) -> ExitCode {
         guard var move = moves.first(where: { $0.name == parsed[ToolDeclaration.moveID].lowercased() }) else {
             throw ConcordError(.notFound, detail: "no move has this id; see 'concord moves list'")
+        }
+        if move.scope == .consul, Passage(move) == .pass, !parsed[ToolDeclaration.endsDespiteAgents] {
+            let machines = try await request(MachineListDocument.self, "GET", "/v1/machines").machines
+            if let machine = machines.first(where: { $0.status == "alive" && $0.departure == nil }) {
+                return fail(
+                    "the agent of \(Tool.sanitized(machine.name)) takes its keys from Consul, and would turn to the copy here, which "
+                        + "Consul's machines do not see; take the machines back first, or use --force")
+            }
         }
         // The highest run of its process takes the place of any that is reported meanwhile.
         move.run |= 0xFFFF_FFFF

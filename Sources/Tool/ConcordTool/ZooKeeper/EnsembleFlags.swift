@@ -69,8 +69,14 @@ struct EnsembleFlags {
 
         /// A session with the cluster's own ZooKeeper port. A token with `kv:admin` passes every ACL there. Without
         /// one, the ACLs are those of the ensemble, and so are the credentials.
-        func clusterSession(_ flags: EnsembleFlags) throws(ConcordError) -> EnsembleSession {
+        func clusterSession(_ flags: EnsembleFlags, asStranger: Bool = false) throws(ConcordError) -> EnsembleSession {
             let usesTLS = parsed.endpoints.contains { $0.scheme == "https" } && !parsed[ToolDeclaration.viaIsPlain]
+            guard !asStranger else {
+                return EnsembleSession(
+                    servers: parsed[ToolDeclaration.via] ?? [],
+                    tls: usesTLS ? try context(TLSOptions(caFile: options.tls.caFile)) : nil,
+                    credentials: { [] }, login: nil, timeoutMilliseconds: UInt64(options.timeout.wholeMilliseconds))
+            }
             let token = currentToken
             let digests = token == nil ? try digestCredentials() : []
             return EnsembleSession(

@@ -91,7 +91,7 @@ extension ToolDeclaration {
         arguments: [ensemble, subtree],
         flags: [
             destination, followsSource, finishFile, forcesMove, keepsSourceOpen, via, viaIsPlain, allowsLowerZxids,
-            undoesStrays, packetBytesMax,
+            undoesStrays, allowsOpenTarget, packetBytesMax,
         ]
             + EnsembleFlags.target.all,
         examples: [

@@ -37,7 +37,11 @@ import ConcordText
                     return nil
                 }
                 let late = try source.nodes { $0 > earlier.position }.map { $0.placed(at: top).text }
-                defer { if MoveNote(of: earlier).isSealed != true { try? claim.markSealed() } }
+                defer {
+                    if MoveNote(of: earlier).isSealed != true {
+                        try? claim.markSealed(isRehearsal: tool.keepsSourceOpen)
+                    }
+                }
                 return CopyEnd.report(late: late.isEmpty ? nil : late, at: ensemble.name, after: earlier, by: tool)
             }
             if let code { return code }
@@ -53,17 +57,56 @@ import ConcordText
             defer { for remote in [ensemble, cluster] { remote.close() } }
             let claim = claim(.outward, of: top)
             let run = try CopyRun(tool, claim, sourceName: cluster.name, terms: .nodes(below: top))
-            try run.retrying(claim.refuseUnfinishedImport)
+            let earlier = try run.retrying(claim.examineExport)
+            let register = ClusterMoves(tool)
+            if (try? run.retrying(register.moves)) != nil {
+                cluster.verify = { () throws(CopyFailure) in _ = try register.moves() }
+            }
             let target = EnsembleTarget(
-                EnsembleTree(ensemble, top: destination), origin: top,
+                EnsembleTree(ensemble, top: destination), origin: (register.identity ?? "") + top.text,
                 needsRisingZxids: !tool.parsed[ToolDeclaration.allowsLowerZxids],
                 overwrites: tool.parsed[ToolDeclaration.undoesStrays],
                 packetBytesMax: tool.parsed[ToolDeclaration.packetBytesMax],
                 random: .random(in: 0 ... .max))
             let fence: any SourceFence =
-                tool.parsed[ToolDeclaration.keepsSourceOpen]
-                ? OpenSource(because: "--keep-source-open says so") : ClusterFence(claim)
+                tool.keepsSourceOpen ? OpenSource(because: "--keep-source-open says so") : ClusterFence(claim)
+            if let earlier, earlier.stage == .closed, try run.retrying(target.hasHandedOver) {
+                return try run.retrying { () throws(CopyFailure) in
+                    try claim.finish(after: earlier, sealing: fence, by: tool)
+                }
+            }
+            let stranger = SessionRemote(
+                try tool.clusterSession(.target, asStranger: true), name: "Concord", loginAdvice: "")
+            defer { stranger.close() }
+            if tool.hasCredentials, !tool.parsed[ToolDeclaration.allowsOpenTarget] {
+                target.admitPublic = { keys throws(CopyFailure) in
+                    try refuseHidden(keys, from: stranger, beside: cluster)
+                }
+            }
             return try copy(run, from: EnsembleTree(cluster, top: top), to: target, fence: fence, verb: "Exported")
+        }
+
+        /// Refuses nodes that only Concord's rights protect. A port that gives a stranger no session hides them all.
+        private func refuseHidden(_ keys: [Key], from stranger: SessionRemote, beside cluster: SessionRemote)
+            throws(CopyFailure)
+        {
+            let paths = keys.map { $0.placed(at: top) }
+            var hidden = paths
+            // The first attempt may find that its idle session has ended.
+            for _ in 0..<2 {
+                guard let replies = try? stranger.exchange(paths.map { EnsembleRequest(.exists, $0) }) else { continue }
+                hidden = zip(paths, replies).filter { $1.error == ZooKeeperError.noAuth.rawValue }.map(\.0)
+                break
+            }
+            guard !hidden.isEmpty else { return }
+            let before = cluster.connectionsCount
+            _ = try cluster.exchange([EnsembleRequest(.sync, .root)])
+            guard cluster.connectionsCount == before else {
+                throw .unavailable("the connection to Concord has just been lost")
+            }
+            throw .refused(
+                "anybody could read \(hidden.prefix(5).map(\.text).joined(separator: ", ")) in ZooKeeper, and needs a token for that "
+                    + "in Concord; export another PATH, give such nodes an ACL, or use --allow-unauthenticated")
         }
 
         private func claim(_ direction: Move.Direction, of key: Key) -> MoveClaim {
@@ -113,6 +156,9 @@ import ConcordText
         let loginAdvice: String
         /// What to check if no connection has succeeded yet.
         var portAdvice = ""
+        /// Checks each new connection before its replies are used.
+        var verify: () throws(CopyFailure) -> Void = {}
+        private var verifiedCount = 0
         private var session: EnsembleSession
 
         init(_ session: consuming EnsembleSession, name: String, loginAdvice: String) {
@@ -125,7 +171,8 @@ import ConcordText
 
         func exchange(_ requests: [EnsembleRequest]) throws(CopyFailure) -> [EnsembleReply] {
             let server = session.server
-            do { return try session.attempt(requests) } catch {
+            let replies: [EnsembleReply]
+            do { replies = try session.attempt(requests) } catch {
                 switch error {
                 case .unavailable(let reason):
                     let advice = connectionsCount == 0 ? portAdvice : ""
@@ -133,6 +180,9 @@ import ConcordText
                 case .refused(let reason): throw .refused("\(name) at \(server): \(reason)")
                 }
             }
+            if verifiedCount != connectionsCount { try verify() }
+            verifiedCount = connectionsCount
+            return replies
         }
 
         func takeNotifications() -> [JuteReader] { session.takeNotifications() }

@@ -35,7 +35,7 @@ final class TreeScene: ModelWorld, NightScene {
         let (from, to) = (tree(of: source), tree(of: target))
         guard target.isConcord else {
             let ensemble = EnsembleTarget(
-                to, origin: top, needsRisingZxids: false, overwrites: false, packetBytesMax: 1 << 20,
+                to, origin: top.text, needsRisingZxids: false, overwrites: false, packetBytesMax: 1 << 20,
                 random: random.next())
             return TreeCopier(from: from, top: top, to: ensemble, fence: ClusterFence(makeClaim())) { _, _ in }
         }

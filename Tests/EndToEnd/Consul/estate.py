@@ -194,11 +194,12 @@ class Machine(Host):
         words = [*self.wrapper, sys.executable, "-m", "http.server", "-b", self.host, WEB_PORT]
         self.web = Process(f"web-{self.name}", words, cwd=f"{self.name}.web")
 
-    def launch_concord(self, *flags: str) -> None:
+    def launch_concord(self, *flags: str, has_anonymous_token: bool = True) -> None:
+        flags += ("--anonymous-token-file", "anonymous.token") * has_anonymous_token
         self.concord = Process(f"agent-{self.name}", [
             *self.wrapper, PROGRAMS / "concordd", "agent", "--name", self.name, "--members", urls(self.estate.members),
-            "--tls-ca", "pki/ca.crt", "--token-file", "agent.token", "--anonymous-token-file", "anonymous.token",
-            "--services", self.folder, "--consul-ca", "consul-pki/ca.crt", *flags])
+            "--tls-ca", "pki/ca.crt", "--token-file", "agent.token", "--services", self.folder,
+            "--consul-ca", "consul-pki/ca.crt", *flags])
 
     def to_concord(self, importer: Follower) -> None:
         self.launch_concord()

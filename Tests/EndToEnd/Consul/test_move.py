@@ -11,7 +11,7 @@ import time
 from collections.abc import Sequence
 
 from estate import MANAGEMENT, READ_CATALOG, Estate, Machine
-from launcher import ENVIRONMENT, PROGRAMS, check, equal, until
+from launcher import ENVIRONMENT, PROGRAMS, check, equal, typed, until
 from packages import needs
 from servers import API, consul_program, fetch
 from standbys import Vault
@@ -234,6 +234,79 @@ def strays_on_the_way_back() -> None:
     equal(estate.call("GET", "kv/app/?keys"), ["app/three", "app/two"], "Consul's keys")
 
 
+def sessions() -> None:
+    """A converted machine keeps its sessions past Consul's reconciliation, and loses them when it goes back."""
+    def lock() -> str:
+        session = machine.call("PUT", "session/create", {}, estate.app_token)["ID"]
+        check(machine.call("PUT", f"kv/app/{session}?acquire={session}", "", estate.app_token), "a lock is not free")
+        return str(session)
+
+    estate, (machine,) = start(1)
+    importer = estate.follow("import-consul")
+    machine.to_concord(importer)
+    time.sleep(5)
+    importer.kill()
+    session = lock()
+    time.sleep(65)
+    check(estate.call("GET", f"session/info/{session}"), "the session has not lasted")
+    patient = machine.call("PUT", "session/create", {"TTL": "1h"}, estate.app_token)["ID"]
+    machine.call("PUT", f"kv/app/patient?acquire={patient}", "", estate.app_token)
+    importer = estate.follow("import-consul")
+    importer.force()
+    check("'app/patient' stays locked" in importer.err, importer.err)
+    exporter = estate.follow("export-consul")
+    exporter.tell("force")
+    exporter.says("Bridging the catalogs")
+    session = lock()
+    machine.to_consul(exporter)
+    exporter.ends()
+    check(not estate.call("GET", f"session/info/{session}"), "a session has outlived Concord's agent")
+
+
+def missed_steps() -> None:
+    """A key does not fit, an agent lacks its anonymous token, and Consul's agent comes back after the switch."""
+    estate, (machine,) = start(1)
+    importer = estate.follow("import-consul")
+    for name, complaint in (("x" * 17_000, "does not fit"), ("caf%E9", "is no UTF-8")):
+        estate.call("PUT", f"kv/app/{name}", "odd")
+        importer.says(complaint)
+        estate.call("DELETE", f"kv/app/{name}")
+    machine.launch_concord(has_anonymous_token=False)
+    importer.says("--anonymous-token-file")
+    machine.concord.kill()
+    machine.to_concord(importer)
+    move = json.loads(estate.admin("moves", "list", "--json"))["moves"][0]["id"]
+    check("--force" in typed(estate.members, "moves", "end", move).stderr, "the move has ended under an agent")
+    importer.force()
+    machine.concord.kill()
+    machine.launch_consul()
+    machine.launch_concord()
+    until(lambda: "has its ports" in typed(estate.members, "doctor").stdout, "the doctor names the machine", 60)
+
+
+def way_back_forgets_nothing() -> None:
+    """Tokens are rotated before and revoked after the keys go back, and an external service has never come along."""
+    def identity(token: str) -> str:
+        return str(estate.members[0].call("GET", "/v1/auth/whoami", headers={"Authorization": f"Bearer {token}"})["id"])
+
+    estate, (machine,) = start(1)
+    rotated, revoked = (estate.token(name, READ_CATALOG) for name in ("rotated", "revoked"))
+    checks = [{"Name": f"c{number}", "ServiceID": "many", "Status": "passing"} for number in range(10)]
+    estate.call("PUT", "catalog/register",
+                {"Node": "far", "Address": "10.9.0.1", "Service": {"Service": "many"}, "Checks": checks})
+    importer = estate.follow("import-consul")
+    machine.to_concord(importer)
+    importer.force(3)
+    estate.admin("token", "rotate", identity(rotated), "--out", "rotated.token")
+    exporter = estate.follow("export-consul")
+    exporter.tell("force")
+    exporter.says("Bridging the catalogs")
+    estate.admin("token", "revoke", identity(revoked))
+    until(lambda: all(estate.ask("GET", "acl/token/self", token=token)[0] == 403 for token in (rotated, revoked)),
+          "Consul refuses both tokens")
+    check(estate.call("GET", "catalog/service/many"), "the only copy of a service is gone")
+
+
 def large(keys: int = 100_000) -> None:
     """A writer behind a converted agent never stops, and pauses for at most 3 s in either direction."""
     class Writer(Repeated):
@@ -265,7 +338,8 @@ def large(keys: int = 100_000) -> None:
         machine.call("DELETE", "kv/app/written/?recurse")
 
 
-CASES = [machines_there_and_back, catalogs, forgotten, wiped, strays_on_the_way_back, large]
+CASES = [machines_there_and_back, catalogs, forgotten, wiped, strays_on_the_way_back, sessions, missed_steps,
+         way_back_forgets_nothing, large]
 
 
 def install(case: str) -> None:

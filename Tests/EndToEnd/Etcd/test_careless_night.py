@@ -6,7 +6,14 @@ import time
 from collections.abc import Sequence
 
 from clusters import Concord, Etcd, encoded, install_etcd, prepare_way_back
-from follower import Follower, check_doctor_finds, check_doctor_finds_no_move, check_doctor_misses_importer, slow_writer
+from follower import (
+    Follower,
+    check_doctor_finds,
+    check_doctor_finds_no_move,
+    check_doctor_misses_importer,
+    restore,
+    slow_writer,
+)
 from launcher import Member, Process, attempt, check, concord, equal, leader, run, until, urls
 from moving import (
     SECURED,
@@ -327,6 +334,57 @@ def killed_at_handover() -> None:
     concord(*words)
 
 
+def restored() -> None:
+    """Stops when the cluster is restored under it. A second run brings back what the backup lacks."""
+    etcd, member, words = way_in()
+    copy = following(*words)
+    member.concord("snapshot", "save", "backup")
+    put(etcd, KEYS[0], "new")
+    time.sleep(1)
+    restore(member, "backup")
+    copy.tell("force")
+    copy.stops("restored")
+    following(*words).force()
+    check("new" in run(*etcdctl(member), "get", KEYS[0]), "an acknowledged write is lost")
+
+
+def rehearsed() -> None:
+    """Refuses the keys of a rehearsal, with advice that works."""
+    etcd, member, words = way_in()
+    following(*words, "--keep-source-open").force()
+    advice = concord(*words, "--force", code=1)
+    check("rehearsal" in advice, advice)
+    run(*etcdctl(member), "del", "--prefix", "")
+    member.concord("moves", "end", advice.split("moves end ")[1].split("'")[0])
+    following(*words).force()
+    check_refuses_writes(etcd)
+
+
+def two_exports() -> None:
+    """Refuses a second target while the keys leave and afterwards, but not once the first export is abandoned."""
+    member, _, words = way_back()
+    etcd, url = secured_etcd("second")
+    other = ["--endpoints", member.url, *SECURED, "export-etcd", "--to", url, *certificate("target", "root")]
+    prepare_way_back(etcd, *other)
+    following(*words).kill()
+    check("are moving to etcd" in concord(*other, code=1), "a second export has begun")
+    concord(*words, "--abandon")
+    following(*other).force()
+    check("have moved to etcd" in concord(*words, code=1), "the keys have left twice")
+
+
+def killed_at_handover_back() -> None:
+    """Puts the move as an exporter leaves it that dies just after the switch. A second run finishes it."""
+    member, _, words = way_back()
+    following(*words).force()
+    (move,) = member.get("/v1/moves")["moves"]
+    del move["reported_ms"]
+    member.call("PUT", "/v1/moves", move | {"run": "8000000000000001", "replaces": move["run"], "stage": "closed"})
+    check("interrupted" in concord(*words, code=3), "the second run does not speak of the first")
+    equal(member.get("/v1/moves")["moves"][0]["stage"], "finished", "the stage")
+
+
 install = install_etcd
 CASES = [forgotten, forgotten_back, forced, forced_back, forced_with_users, forced_prefix, early, early_prefix,
-         early_back, wiped, wiped_prefix, new_leader, dead_importer, killed_at_handover]
+         early_back, wiped, wiped_prefix, new_leader, dead_importer, killed_at_handover, killed_at_handover_back,
+         restored, rehearsed, two_exports]

@@ -120,5 +120,35 @@ def open_target() -> None:
     check(has(etcd, "/secret"), "the key has not moved")
 
 
+def special_names() -> None:
+    """Gives nothing to a user that is named like a port, or to a role that is named like root's stand-in."""
+    (member,), (etcd, url) = secured_cluster("a"), secured_etcd()
+    run(*etcdctl(etcd), "role", "add", "etcd-root")
+    run(*etcdctl(etcd), "role", "grant-permission", "etcd-root", "read", "/m")
+    concord("tls", "client", "pki", "modest")
+    for user in ("modest", "port:etcd"):
+        run(*etcdctl(etcd), "user", "add", "--no-password", user)
+        run(*etcdctl(etcd), "user", "grant-role", user, "etcd-root")
+    enable_users(etcd)
+    following("--endpoints", member.url, *SECURED, "import-etcd", "--from", url, *certificate("source", "root")).force()
+    equal(rights(member, "modest"), {("get", "/m")}, "the rights")
+    check("port:etcd" not in member.concord("token", "list"), "the port has a token")
+
+
+def second_run_back() -> None:
+    """A second run of an export knows the users that the first has made."""
+    (member,), (etcd, url) = secured_cluster("a"), secured_etcd()
+    member.concord("role", "set", "app", "--allow", "etcd:write:/m")
+    member.concord("token", "create", "leaver", "--role", "app", "--out", "leaver.token")
+    words = ["--endpoints", member.url, *SECURED, "export-etcd", "--to", url, *certificate("target", "root")]
+    prepare_way_back(etcd, *words)
+    enable_users(etcd)
+    following(*words).kill()
+    check("leaver" in run(*etcdctl(etcd), "user", "list"), "the user has not come along")
+    member.concord("token", "revoke", "leaver")
+    following(*words).force()
+    check("leaver" not in run(*etcdctl(etcd), "user", "list"), "a revoked token has a user")
+
+
 install = install_etcd
-CASES = [both_ways, prefix, open_target]
+CASES = [both_ways, prefix, open_target, special_names, second_run_back]

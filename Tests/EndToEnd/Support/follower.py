@@ -3,13 +3,14 @@ import contextlib
 import json
 import re
 import shlex
+import shutil
 import subprocess
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
-from launcher import ENVIRONMENT, PATIENCE, PROGRAMS, Member, Process, check, typed, until
+from launcher import ENVIRONMENT, PATIENCE, PROGRAMS, Member, Process, check, run, typed, until
 
 # A move waits until its source has had no writer for this long.
 QUIET_SECONDS = 15
@@ -109,6 +110,17 @@ def slow_writer(write: Callable[[str], bool]) -> Iterator[list[str]]:
     finally:
         done.set()
         thread.join()
+
+
+def restore(member: Member, backup: str) -> None:
+    """Replaces a cluster of one with its backup."""
+    member.process.kill()
+    shutil.rmtree(member.name)
+    run("concordd", "restore", "--take-over", "--lease-wait", "1s", "--from", backup, "--data", member.name,
+        "--name", member.name, "--advertise-peer", member.peer)
+    at = member.flags.index("--cluster")
+    del member.flags[at:at + 2]
+    member.start()
 
 
 def check_doctor_finds(members: Sequence[Member], finding: str, seconds: float = PATIENCE) -> None:

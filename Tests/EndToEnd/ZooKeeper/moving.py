@@ -22,9 +22,9 @@ def superuser(service: Ensemble) -> Client:
     return Client(service.servers[0].zookeeper_port, SUPERUSER)
 
 
-def secured_cluster() -> tuple[list[Member], list[str]]:
+def secured_cluster(names: str = "abc") -> tuple[list[Member], list[str]]:
     """Returns the members, and the flags for them. The copy uses the port with TLS, and the test itself another."""
-    members = [Member(name).with_certificate().with_zookeeper() for name in "abc"]
+    members = [Member(name).with_certificate().with_zookeeper() for name in names]
     for member in members:
         member.flags += ["--zookeeper-plain-listen", f"{LOOPBACK}:{member.port + 3}"]
     admin = form_secure(members)[0]

@@ -7,7 +7,14 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
-from follower import Follower, check_doctor_finds, check_doctor_finds_no_move, check_doctor_misses_importer, slow_writer
+from follower import (
+    Follower,
+    check_doctor_finds,
+    check_doctor_finds_no_move,
+    check_doctor_misses_importer,
+    restore,
+    slow_writer,
+)
 from launcher import Member, check, equal, until
 from moving import ensemble, following, prepare_way_back, secured_cluster
 from servers import Ensemble
@@ -43,8 +50,8 @@ def way_in(size: int = 1) -> tuple[Ensemble, list[Member], list[str]]:
     return source, members, ["import-zookeeper", source.hosts, *cluster, "--digest-file", "super"]
 
 
-def way_back() -> tuple[list[Member], Ensemble, list[str]]:
-    (members, cluster), target = secured_cluster(), ensemble(1)
+def way_back(names: str = "abc") -> tuple[list[Member], Ensemble, list[str]]:
+    (members, cluster), target = secured_cluster(names), ensemble(1)
     fill(clients_of(members))
     words = ["export-zookeeper", target.hosts, *cluster, "--digest-file", "super"]
     prepare_way_back(target, *words)
@@ -258,5 +265,29 @@ def new_leader() -> None:
     check(new().call("setData", "/app", b"", -1)[0].mzxid > last >= 3 << 32, "zxids have fallen")
 
 
+def restored_back() -> None:
+    """Keeps the copy when the cluster is restored under an export."""
+    members, target, words = way_back("a")
+    copy = following(*words)
+    members[0].concord("snapshot", "save", "backup")
+    check(writes(clients_of(members), "/app/later"), "the cluster refuses a write")
+    until(lambda: "/app/later" in values(clients_of(target)), "the node is copied")
+    restore(members[0], "backup")
+    copy.stops("restored")
+    Follower(*words).stops("restored")
+    check("/app/later" in values(clients_of(target)), "the last copy of a node is gone")
+
+
+def native_back() -> None:
+    """Does not publish a key that ZooKeeper's clients could not read, unless it is told to."""
+    members, target, words = way_back("a")
+    members[0].put("/app/native", "hush")
+    Follower(*words).stops("anybody could read /app/native")
+    check(b"hush" not in values(clients_of(target), "/").values(), "the value is in ZooKeeper")
+    following(*words, "--allow-unauthenticated").force()
+    equal(values(clients_of(target))["/app/native"], b"hush", "the value")
+
+
 CASES = [forgotten, forgotten_back, forced, late_deletion, forced_back, early, early_back, early_back_unseen, wiped,
-         new_leader]
+         new_leader,
+         restored_back, native_back]

@@ -33,6 +33,8 @@ package final class CatalogBridge {
     /// Whether the external services have been copied for the switch, after which the target may change them.
     private var hasSettled = false
     private var pruned: (names: Set<String>, at: UInt64) = ([], 0)
+    /// The machines that have Consul's agent again.
+    private var returned: Set<String> = []
     private var stragglers: [CatalogView.InstanceID: Straggler] = [:]
     /// Since when each machine has had both agents, and what has last been said of it.
     private var overlaps: [String: (since: UInt64, line: String?)] = [:]
@@ -75,6 +77,7 @@ package final class CatalogBridge {
                     mirrors(of: ours, beside: theirs, withExternal: isImport, node: node), in: theirs, now: now))
         try keepStandIns(inConcord: ours, for: theirs, machines, hosting: Set(forConcord.map { $0.node.lowercased() }))
         try pruneFormerAgents(of: machines, in: theirs, now: now)
+        if !isImport { try endPassedSessions(of: machines, in: theirs) }
         try keepStandIns(inConsul: theirs, for: machines, ours)
         try carryMaintenance(from: theirs, to: ours, onBothSides: isImport ? both : [])
         hasSettled = hasSettled || isLast
@@ -235,6 +238,20 @@ package final class CatalogBridge {
         }
         _ = try consul.send(former.map { .put("agent/force-leave/\($0["Name"].asText.inURL)?prune") })
         pruned = (converted, now)
+    }
+
+    /// A session from before Consul's agent is not bound to that agent's health, so without a TTL nothing would end it.
+    private func endPassedSessions(of machines: [String: Machine], in view: CatalogView) throws(CopyFailure) {
+        for name in machines.keys.sorted() where view.isAlive(name) && !returned.contains(name) {
+            guard let node = view.nodes[name] else { continue }
+            let since = node.checks.first { $0["CheckID"].asText == "serfHealth" }?["CreateIndex"].asIndex ?? 0
+            let older = try consul.json(for: .get("session/node/\(node.name.inURL)")).elements.filter {
+                $0["CreateIndex"].asIndex < since && $0["TTL"].asText.isEmpty
+            }
+            _ = try consul.jsons(for: older.map { .put("session/destroy/\($0["ID"].asText)") })
+            returned.insert(name)
+        }
+        returned = returned.filter(view.isAlive)
     }
 
     /// Lets the names of Concord's machines resolve, and gives their sessions a check that fails when they die.

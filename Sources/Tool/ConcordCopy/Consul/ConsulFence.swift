@@ -16,6 +16,8 @@ package final class ConsulFence: SourceFence {
         var ttl: UInt64 { DurationText.milliseconds(ArraySlice(json["TTL"].string ?? [])) ?? 0 }
     }
 
+    /// What the operator must know of the locks that have been ended.
+    package private(set) var notices: [String] = []
     private let source: ConsulSource
     private let claim: MoveClaim
     private let catalog: CatalogReader
@@ -103,7 +105,14 @@ package final class ConsulFence: SourceFence {
             for name in session.keys {
                 try lock(name, for: id, at: target, run: run)
             }
-            if !isLong { try target.json(for: .put("session/destroy/\(id)", run: run)) }
+            guard isLong else {
+                try target.json(for: .put("session/destroy/\(id)", run: run))
+                continue
+            }
+            notices.append(
+                "\(session.keys.prefix(5).map(\.quotedConsulKey).joined(separator: ", ")) stays locked for its session's TTL of "
+                    + "\(session.ttl / 1000) s or more. Once its holder has stopped, destroy the session \(id) in \(target.name)."
+            )
         }
     }
 

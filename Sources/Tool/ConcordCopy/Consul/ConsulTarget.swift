@@ -80,7 +80,7 @@ package final class ConsulTarget: CopyTarget {
         guard try source.keys.isCurrent(entry) else { return false }
         throw .unavailable(
             "the key \(entry.name.quotedConsulKey) does not fit, so delete or change it: a name has at most \(ConsulLimits.keyBytesMax) bytes, "
-                + "and a value \(ConsulLimits.valueBytesMax), or three quarters of that if its name cannot stand in a URL"
+                + "and a value \(ConsulLimits.valueBytesMax), or 360,000 if its name cannot stand in a URL"
         )
     }
 

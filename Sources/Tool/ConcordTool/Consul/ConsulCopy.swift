@@ -73,6 +73,7 @@
             }
             var copier = Copier(from: source, to: target, fence: fence, goal: .follow)
             let end = try run.run(&copier)
+            for notice in fence.notices { say("warning: " + notice) }
             let skipped = (try? bridge.use(\.skippedNodes.count)) ?? 0
             let output = Output(keys: end.progress.entries, tokens: tokens.count, index: end.progress.position)
             let summary =

@@ -60,6 +60,8 @@ package enum CopyLimits {
     static let pruneMilliseconds: UInt64 = 3000
     /// The skipped external nodes that a move remembers.
     package static let skippedNodesMax = 200
+    /// How long mirrors keep their last status while their side does not answer.
+    static let staleMirrorsMilliseconds: UInt64 = 600_000
     static let tokensMilliseconds: UInt64 = 1000
 
     /// The znodes that are read from both sides at once. Each may have a megabyte.

@@ -11,7 +11,8 @@ import time
 from collections.abc import Sequence
 
 from estate import MANAGEMENT, READ_CATALOG, Estate, Machine
-from launcher import ENVIRONMENT, PROGRAMS, check, equal, typed, until
+from faults import cut_off
+from launcher import ENVIRONMENT, PROGRAMS, check, equal, start_all, typed, until
 from packages import needs
 from servers import API, consul_program, fetch
 from standbys import Vault
@@ -307,6 +308,29 @@ def way_back_forgets_nothing() -> None:
     check(estate.call("GET", "catalog/service/many"), "the only copy of a service is gone")
 
 
+def outages() -> None:
+    """Concord loses its quorum, and on each way a machine is cut off while the command waits for it."""
+    estate, (old, new) = start(2)
+    importer = estate.follow("import-consul")
+    new.to_concord(importer)
+    for member in estate.members[1:]:
+        member.process.kill()
+    time.sleep(MIRROR_TTL_SECONDS + 10)
+    equal(old.passing("web"), [old.host, new.host], "the instances while Concord has no quorum")
+    start_all(estate.members[1:])
+    with cut_off(old.host, estate.addresses):
+        importer.tell("finish")
+        importer.says("the machine m0 has failed but not left")
+        importer.force(3)
+    exporter = estate.follow("export-consul")
+    exporter.tell("force")
+    exporter.says("Bridging the catalogs")
+    with cut_off(new.host, [member.host for member in estate.members]):
+        until(lambda: "silent" in estate.admin("machines", "list"), "the machine falls silent")
+        time.sleep(3)
+        check(exporter.is_running(), "the bridge has ended although a machine has not left")
+
+
 def large(keys: int = 100_000) -> None:
     """A writer behind a converted agent never stops, and pauses for at most 3 s in either direction."""
     class Writer(Repeated):
@@ -339,7 +363,7 @@ def large(keys: int = 100_000) -> None:
 
 
 CASES = [machines_there_and_back, catalogs, forgotten, wiped, strays_on_the_way_back, sessions, missed_steps,
-         way_back_forgets_nothing, large]
+         way_back_forgets_nothing, outages, large]
 
 
 def install(case: str) -> None:

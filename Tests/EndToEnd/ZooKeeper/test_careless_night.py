@@ -278,6 +278,16 @@ def restored_back() -> None:
     check("/app/later" in values(clients_of(target)), "the last copy of a node is gone")
 
 
+def unfenced_back() -> None:
+    """Refuses a token that could not close the cluster, and a second ensemble beside a running export."""
+    members, target, words = way_back("a")
+    members[0].concord("role", "set", "weak", "--allow", "kv:admin:/,leases:write,cluster:read")
+    members[0].concord("token", "create", "weak", "--role", "weak", "--out", "weak.token")
+    Follower(*(word.replace("admin.token", "weak.token") for word in words)).stops("cluster:admin")
+    following(*words)
+    Follower(*(word.replace(target.hosts, "127.0.0.1:1") for word in words)).stops("are moving to ZooKeeper")
+
+
 def native_back() -> None:
     """Does not publish a key that ZooKeeper's clients could not read, unless it is told to."""
     members, target, words = way_back("a")
@@ -290,4 +300,4 @@ def native_back() -> None:
 
 CASES = [forgotten, forgotten_back, forced, late_deletion, forced_back, early, early_back, early_back_unseen, wiped,
          new_leader,
-         restored_back, native_back]
+         restored_back, unfenced_back, native_back]

@@ -171,7 +171,7 @@ def back() -> None:
     members[0].call("POST", "/v1/import", {"nodes": [], "min_revision": 7 << 32})
     members[0].call("POST", "/v1/import", {"nodes": [{"path": "/counted", "value": "", "next_sequence": 70_000}]})
     members[0].put("/native/key", "value")
-    words = ["export-zookeeper", target.hosts, *cluster]
+    words = ["export-zookeeper", target.hosts, *cluster, "--allow-unauthenticated"]
     prepare_way_back(target, *words)
     check("log in as its superuser" in concord(*words, code=1), "an ACL did not stop an ordinary client")
     words += ["--digest-file", "super"]

@@ -8,6 +8,8 @@ package final class CatalogBridge {
     private struct Straggler {
         let instance: CatalogView.Instance
         var until: UInt64
+        /// Whether the arriving agent has been seen.
+        var hasOverlapped: Bool
     }
 
     private typealias Machine = MachineListDocument.Entry
@@ -35,6 +37,7 @@ package final class CatalogBridge {
     private var pruned: (names: Set<String>, at: UInt64) = ([], 0)
     /// The machines that have Consul's agent again.
     private var returned: Set<String> = []
+    private var readAt: UInt64 = 0
     private var stragglers: [CatalogView.InstanceID: Straggler] = [:]
     /// Since when each machine has had both agents, and what has last been said of it.
     private var overlaps: [String: (since: UInt64, line: String?)] = [:]
@@ -61,10 +64,21 @@ package final class CatalogBridge {
 
     /// - Parameter isLast: whether the keys are about to change sides.
     package func step(now: UInt64, isLast: Bool = false) throws(CopyFailure) {
-        let (theirs, ours, machines) = (try readers.consul.read(), try readers.concord.read(), try listMachines())
+        let (theirs, ours, machines): (CatalogView, CatalogView, [String: Machine])
+        do {
+            (theirs, ours, machines) = (try readers.consul.read(), try readers.concord.read(), try listMachines())
+        } catch {
+            // An outage of one side says nothing about its instances.
+            if now < readAt + CopyLimits.staleMirrorsMilliseconds {
+                for keeper in [inConsul, inConcord] { try? keeper.renew(now: now) }
+            }
+            throw error
+        }
+        readAt = now
         let (departing, arriving) = isImport ? (theirs, ours) : (ours, theirs)
         let both = Set(machines.filter { $1.status == "alive" && $1.departure == nil && theirs.isAlive($0) }.keys)
-        trackStragglers(from: departing, to: arriving, onBothSides: both, now: now)
+        let stopped = isImport ? [] : Set(machines.filter { $1.departure == "stopped" && $1.status == "alive" }.keys)
+        trackStragglers(from: departing, to: arriving, onBothSides: both, stopped: stopped, now: now)
         for name in theirs.proxies.sorted() {
             warn("the service \(name) belongs to the service mesh, which Concord does not have")
         }
@@ -84,7 +98,10 @@ package final class CatalogBridge {
         if hasConsulKeys, isImport, !hasSettled || isLast {
             try toConcord.copy(theirs, to: ours, adoptedIndex: 0, isLast: isLast)
         } else if hasConsulKeys, !isImport {
-            try toConcord.copy(theirs, to: ours, adoptedIndex: .max, isLast: true)
+            // A returning agent's node has no `serfHealth` for a moment.
+            var external = theirs
+            for name in machines.keys { external.nodes[name] = nil }
+            try toConcord.copy(external, to: ours, adoptedIndex: .max, isLast: true)
         } else if !isImport, !hasSettled || isLast {
             try toConsul.copy(ours, to: theirs, adoptedIndex: adoptedIndex, isLast: isLast)
         }
@@ -94,8 +111,21 @@ package final class CatalogBridge {
         let agents =
             isImport
             ? theirs.nodes.filter { theirs.isAlive($0) && !$1.isServer }.map(\.key)
-            : machines.filter { $1.status == "alive" && $1.departure == nil }.map(\.key)
+            : machines.filter {
+                $1.departure != "left" && ($1.status == "alive" && $1.departure == nil || !theirs.isAlive($0))
+            }.map(\.key)
         remaining = Set(hosts + agents + stragglers.keys.map(\.node)).sorted()
+    }
+
+    /// A program that names its datacenter would be refused on the other side.
+    package static func checkDatacenters(of consul: any RemoteConsul, and concord: any RemoteConsul) throws(CopyFailure)
+    {
+        let theirs = try consul.json(for: .get("agent/self"))["Config"]["Datacenter"].asText
+        let ours = try concord.json(for: .get("catalog/datacenters")).elements.map(\.asText)
+        guard !ours.contains(theirs) else { return }
+        throw .refused(
+            "Consul's datacenter is \(theirs), and Concord's \(ours.joined()); set CONCORD_CONSUL_DATACENTER on every member"
+        )
     }
 
     /// Removes all that has stood for the other side.
@@ -141,17 +171,30 @@ package final class CatalogBridge {
 
     /// A program that has registered itself does so again only after the departing agent has stopped. Until then, both
     /// sides go on listing it.
+    ///
+    /// On the way back, the ports change hands first. A program's reports then reach Concord no more, so a failure there means nothing.
+    /// - Parameter stopped: the machines that may be between their agents.
     private func trackStragglers(
-        from departing: CatalogView, to arriving: CatalogView, onBothSides both: Set<String>, now: UInt64
+        from departing: CatalogView, to arriving: CatalogView, onBothSides both: Set<String>, stopped: Set<String>,
+        now: UInt64
     ) {
         for (id, instance) in departing.instances
-        where both.contains(id.node) && instance.isListed && arriving.instances[id] == nil {
-            stragglers[id] = Straggler(instance: instance, until: now + CopyLimits.stragglerMilliseconds)
+        where instance.isListed && (both.contains(id.node) || stopped.contains(id.node)) {
+            guard arriving.instances[id] == nil || !isImport && stragglers[id] == nil else { continue }
+            stragglers[id] = Straggler(
+                instance: instance, until: now + CopyLimits.mirrorTTLMilliseconds / 2, hasOverlapped: false)
+        }
+        for (id, straggler) in stragglers where both.contains(id.node) && !straggler.hasOverlapped {
+            stragglers[id] = Straggler(
+                instance: straggler.instance, until: now + CopyLimits.stragglerMilliseconds, hasOverlapped: true)
         }
         for (id, straggler) in stragglers {
-            let twin = arriving.instances[id]
-            let hasFailed = departing.isAlive(id.node) && departing.instances[id]?.isListed != true
-            if twin?.isListed == true || hasFailed || now >= straggler.until || !arriving.isAlive(id.node) {
+            let (twin, original) = (arriving.instances[id], departing.instances[id])
+            let hasFailed =
+                isImport ? departing.isAlive(id.node) && original?.isListed != true : original?.isInMaintenance == true
+            if twin?.isListed == true || hasFailed || now >= straggler.until
+                || straggler.hasOverlapped && !arriving.isAlive(id.node)
+            {
                 stragglers[id] = nil
             } else if twin != nil {
                 // Its first check is under way.

@@ -21,17 +21,14 @@ package final class ConsulFence: SourceFence {
     private let source: ConsulSource
     private let claim: MoveClaim
     private let catalog: CatalogReader
-    private let endsSessions: Bool
     private var sessions: [String: Session] = [:]
     private var listedAt: UInt64?
     private var drainedAt: UInt64?
     private var now: UInt64 = 0
 
-    /// - Parameter endsSessions: false if the source is to stay in use.
-    package init(of source: ConsulSource, _ claim: MoveClaim, endsSessions: Bool) {
+    package init(of source: ConsulSource, _ claim: MoveClaim) {
         self.source = source
         self.claim = claim
-        self.endsSessions = endsSessions
         catalog = CatalogReader(source.remote)
     }
 
@@ -57,9 +54,17 @@ package final class ConsulFence: SourceFence {
                 subject + (key.map { " holds \($0)" } ?? " is alive"),
                 view.isAlive(node.lowercased()) ? .goesOn : .isStopped)
         }
-        for (name, node) in view.nodes.sorted(by: { $0.key < $1.key }) where view.isAlive(name) {
+        for (name, node) in view.nodes.sorted(by: { $0.key < $1.key }) where node.hasAgent {
             let services = view.instances.keys.filter { $0.node == name }.map(\.id).sorted()
             guard !node.isServer || !services.isEmpty else { continue }
+            guard view.isAlive(name) else {
+                // It may only be cut off, or be rebooting.
+                holders.append(
+                    Holder(
+                        "the machine \(node.name) has failed but not left; if it is gone, run 'consul force-leave \(node.name)'",
+                        .goesOn))
+                continue
+            }
             holders.append(
                 Holder(
                     node.isServer
@@ -131,7 +136,6 @@ package final class ConsulFence: SourceFence {
     }
 
     package func seal() throws(CopyFailure) -> [Holder] {
-        guard endsSessions else { return [] }
         try list()
         let ids = sessions.filter(\.value.isAlive).keys.sorted()
         func destroy(showing run: UInt64) throws(CopyFailure) {

@@ -34,6 +34,11 @@ final class MarkedKeys: ConsulGuard {
         let isResumed = found.marker?.own != nil && found.marker?.id == MoveNote(of: earlier).source
         // The datacenter that the keys came from still has them as they were then.
         let origin = arrival.flatMap { found.marker?.id == MoveNote(of: $0).source ? $0 : nil }
+        if !overwrites, !isResumed, found.marker?.own != nil, found.index > origin?.position ?? 0 {
+            throw .refused(
+                "\(remote.name) holds the copy of an export that was ended, or is of another or a restored cluster, and may have keys "
+                    + "that Concord lacks; save those, and use --overwrite")
+        }
         if overwrites || keys.entries.isEmpty && !isResumed {
             own = OwnWrites(through: keys.index ?? 0)
         } else if isResumed, let known = found.marker?.own {

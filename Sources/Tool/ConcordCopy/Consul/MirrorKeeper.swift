@@ -47,6 +47,18 @@ final class MirrorKeeper {
         return Set(lacking.map { $1.original.node["Node"].asText.lowercased() })
     }
 
+    /// Repeats the last status of each mirror that is due.
+    func renew(now: UInt64) throws(CopyFailure) {
+        let due = placed.filter { !$1.status.isEmpty && now >= $1.reportedAt + CopyLimits.mirrorTTLMilliseconds / 4 }
+            .sorted { $0.key < $1.key }
+        _ = try remote.send(due.map { update($0, to: $1.status) })
+        for (place, _) in due { placed[place]?.reportedAt = now }
+    }
+
+    private func update(_ place: Place, to status: String) -> ConsulRequest {
+        .put("agent/check/update/\(place.id.inURL)\(query(place))", ["Status": GoJSON(status)])
+    }
+
     private func register(_ wanted: [(key: Place, value: Mirror)], shown: [Place: CatalogView.Instance], now: UInt64)
         throws(CopyFailure)
     {
@@ -87,9 +99,7 @@ final class MirrorKeeper {
                 $0.status != mirror.status || now >= $0.reportedAt + CopyLimits.mirrorTTLMilliseconds / 4
             } == true
         }
-        let requests = due.map {
-            ConsulRequest.put("agent/check/update/\($0.id.inURL)\(query($0))", ["Status": GoJSON($1.status)])
-        }
+        let requests = due.map { update($0, to: $1.status) }
         for ((place, mirror), response) in zip(due, try remote.send(requests)) {
             placed[place]?.status = mirror.status
             placed[place]?.reportedAt = now

@@ -67,22 +67,16 @@ package final class ClusterFence: SourceFence {
     package func tend(now: UInt64) throws(CopyFailure) { try claim.tend(now: now) }
 
     package func close(now: UInt64) throws(CopyFailure) -> SourceClosure? {
-        let earlier: Move?
-        do { earlier = try claim.findEarlier() } catch {
-            guard case .refused(let reason) = error, !claim.hasBegun else { throw error }
-            return .open(reason: reason)
-        }
+        let earlier = try claim.findEarlier()
         try claim.refuseOtherExport(earlier)
         claim.move.stage = .closed
-        do { try claim.hasBegun ? claim.report(.closed) : claim.begin(after: earlier) } catch {
-            guard case .refused(let reason) = error, !claim.hasBegun else { throw error }
-            return .open(reason: reason)
-        }
+        try claim.hasBegun ? claim.report(.closed) : claim.begin(after: earlier)
         return .closed(reopening: "concord moves end \(String(claim.move.id, radix: 16))")
     }
 
     package func seal() throws(CopyFailure) -> [Holder] {
-        if claim.hasBegun { try claim.report(.finished) }
+        // An export that has skipped nodes closes nothing.
+        if claim.hasBegun { try claim.report([.copying, .ended].contains(claim.move.stage) ? .ended : .finished) }
         return []
     }
 }

@@ -39,7 +39,7 @@ extension ToolDeclaration {
             command is run again. Credentials default to the variables CONSUL_HTTP_TOKEN, CONSUL_HTTP_TOKEN_FILE, \
             CONSUL_CACERT, CONSUL_CLIENT_CERT and CONSUL_CLIENT_KEY.
             """,
-        flags: ConsulFlags.source.all + [followsSource, finishFile, forcesMove, keepsSourceOpen, undoesStrays],
+        flags: ConsulFlags.source.all + [followsSource, finishFile, forcesMove, undoesStrays],
         examples: [
             .init(
                 "import-consul --from http://consul1:8500,http://consul2:8500 --follow",

@@ -31,8 +31,7 @@
             if isImport { run.preparation = "Change the machines' agents" }
             let tokens = ConsulTokens(of: consul, and: cluster, claim, secondsUntil: Self.seconds(until:), say: say)
             let source = ConsulSource(isImport ? consul : cluster)
-            let endsSessions = !isImport || !tool.parsed[ToolDeclaration.keepsSourceOpen]
-            let fence = ConsulFence(of: source, claim, endsSessions: endsSessions)
+            let fence = ConsulFence(of: source, claim)
             let bridge = BridgeThread(
                 CatalogBridge(between: try remoteConsul(), and: remoteCluster(), isImport: isImport, say: say), say: say
             )
@@ -91,6 +90,7 @@
             -> Move?
         {
             try tokens.checkOwnToken()
+            try CatalogBridge.checkDatacenters(of: consul, and: remoteCluster())
             if !tokens.hasACLs, try tokens.hasConcordTokens() {
                 guard isImport || tool.parsed[ToolDeclaration.allowsOpenTarget] else {
                     throw .refused(
@@ -126,7 +126,7 @@
             guard MoveNote(of: move).isSealed != true else { return code }
             try run.retrying { () throws(CopyFailure) in
                 _ = try fence.seal()
-                try claim.markSealed(at: late == nil ? source.head() : nil, isRehearsal: tool.keepsSourceOpen)
+                try claim.markSealed(at: late == nil ? source.head() : nil, isRehearsal: false)
             }
             return code
         }

@@ -57,7 +57,7 @@
             func move(to target: some CopyTarget<EtcdKeyValue>) throws(ConcordError) -> CopyEnd {
                 var copier = Copier(from: source, to: target, fence: fence, goal: .follow)
                 var end = try run.run(&copier) { () throws(CopyFailure) in
-                    if !isImport, !staysOpen { try record(claim, after: earlier) }
+                    if !isImport, !staysOpen { try claim.recordExport(after: earlier) }
                     try credentials.carry()
                 }
                 // A user may have been deleted meanwhile.
@@ -77,14 +77,6 @@
                     overwrites: parsed[ToolDeclaration.undoesStrays])
             let target = EtcdWriteTarget(to, from: source, guardedBy: keeper)
             return report(try move(to: target), leases: target.leasesCount)
-        }
-
-        /// Lets a later run of an export know the users that this one makes. Without the right to that, it goes on unrecorded.
-        private func record(_ claim: MoveClaim, after earlier: Move?) throws(CopyFailure) {
-            guard !claim.hasBegun else { return }
-            claim.note = MoveNote(of: earlier)
-            claim.move.stage = earlier?.stage ?? .copying
-            do { try claim.begin(after: earlier) } catch { guard case .refused = error else { throw error } }
         }
 
         /// Names the late writes of a source whose keys have arrived before.

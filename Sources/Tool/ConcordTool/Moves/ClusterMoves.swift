@@ -82,6 +82,14 @@
             return earlier
         }
 
+        /// Keeps other exports from these keys, and lets a later run know the users that this one makes.
+        func recordExport(after earlier: Move?) throws(CopyFailure) {
+            guard !hasBegun else { return }
+            note = MoveNote(of: earlier)
+            move.stage = earlier?.stage ?? .copying
+            try begin(after: earlier)
+        }
+
         /// Ends an export whose earlier run has been killed just after the target had taken over.
         func finish(after earlier: Move, sealing fence: any SourceFence, by tool: Tool) throws(CopyFailure) -> ExitCode
         {

@@ -83,7 +83,10 @@ import ConcordText
                     try refuseHidden(keys, from: stranger, beside: cluster)
                 }
             }
-            return try copy(run, from: EnsembleTree(cluster, top: top), to: target, fence: fence, verb: "Exported")
+            return try copy(run, from: EnsembleTree(cluster, top: top), to: target, fence: fence, verb: "Exported") {
+                () throws(CopyFailure) in
+                if !tool.keepsSourceOpen { try claim.recordExport(after: earlier) }
+            }
         }
 
         /// Refuses nodes that only Concord's rights protect. A port that gives a stranger no session hides them all.
@@ -127,7 +130,8 @@ import ConcordText
         }
 
         private func copy(
-            _ run: CopyRun, from source: EnsembleTree, to target: some TreeTarget, fence: any SourceFence, verb: String
+            _ run: CopyRun, from source: EnsembleTree, to target: some TreeTarget, fence: any SourceFence, verb: String,
+            onceBegun prepare: () throws(CopyFailure) -> Void = {}
         )
             throws(ConcordError) -> ExitCode
         {
@@ -135,7 +139,7 @@ import ConcordText
                 let line = "skipped \(key.placed(at: top).text) and anything below it: \(reason)"
                 tool.console.writeError(Tool.sanitized(line) + "\n")
             }
-            let end = try run.run(&copier)
+            let end = try run.run(&copier, onceBegun: prepare)
             let listed = copier.skipped.prefix(ImportLimits.listedSkipsMax).map {
                 TransferOutput.Skipped(name: $0.key.placed(at: top).text, reason: $0.reason)
             }

@@ -34,7 +34,7 @@ final class ConsulScene: ModelWorld, NightScene {
     func makeCopier() -> any CopyProcess {
         let claim = makeClaim()
         let source = ConsulSource(ConsulLink(to: model(on: .source), in: self))
-        let fence = ConsulFence(of: source, claim, endsSessions: true)
+        let fence = ConsulFence(of: source, claim)
         let target = ConsulTarget(
             ConsulLink(to: model(on: .target), in: self), from: source, claim, fence: fence, overwrites: false,
             random: random.next())

@@ -109,7 +109,7 @@ import Testing
         fill(3)
         for model in [world.target, back.target] { model.commit(puts: [ModelEtcd.entry("/k/own")]) }
         let before = world.target.keys
-        #expect(world.refusal(of: world.importer(.finish)).contains("name the new keys with --prefix"))
+        #expect(world.refusal(of: world.importer(.finish)).contains("move in beside them with --prefix"))
         #expect(back.refusal(of: back.exporter(.finish)) == "etcd already has keys, such as '/k/own'")
         let beside = world.importer(.finish, prefixes: ["/a", "/k/"])
         #expect(world.refusal(of: beside).hasSuffix("with these prefixes, such as '/k/own'"))

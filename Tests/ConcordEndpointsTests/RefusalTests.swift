@@ -51,7 +51,7 @@ import Testing
         (.ownerNotSpecified, 409, .conflict), (.ownedByNewerLease, 409, .conflict),
         (.parentIsEphemeral, 409, .conflict), (.sessionMoved, 409, .conflict), (.serviceRule, 409, .conflict),
         (.clocksDisagree, 409, .conflict), (.runInFuture, 409, .conflict), (.runInProgress, 409, .conflict),
-        (.namedRunRule, 409, .conflict),
+        (.namedRunRule, 409, .conflict), (.moveRule, 403, .guarded),
         (.readsTooLarge, 429, .limitExceeded), (.tooMuchWork, 429, .limitExceeded), (.messageTooLarge, 413, .tooLarge),
     ]
 

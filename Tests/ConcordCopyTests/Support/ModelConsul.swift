@@ -153,7 +153,7 @@ final class ModelConsul: ModelServer {
 
     // MARK: The API
 
-    func answer(_ request: ConsulRequest) -> ConsulResponse {
+    func answer(_ request: RemoteRequest) -> ConsulResponse {
         let body = GoJSON(stored: request.body ?? [])
         let steps = body.elements.map { $0["KV"] }
         let isRead = request.method == "GET" || steps.first?["Verb"].string?.starts(with: "get".utf8) == true
@@ -228,7 +228,7 @@ final class ConsulLink: RemoteConsul {
     var name: String { isConcord ? "Concord" : "Consul" }
     var isConcord: Bool { model.isConcord }
 
-    func send(_ requests: [ConsulRequest]) throws(CopyFailure) -> [ConsulResponse] {
+    func send(_ requests: [RemoteRequest]) throws(CopyFailure) -> [ConsulResponse] {
         try world.carry(requests, to: model, model.answer)
     }
 }

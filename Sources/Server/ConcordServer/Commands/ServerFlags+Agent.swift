@@ -158,21 +158,8 @@ extension ServerFlags {
         do throws(Problem) { _ = try AttachmentRequest(metadata: configuration.metadata).storedMetadata() } catch {
             throw refusal("--metadata: \(error.detail)")
         }
-        func files(
-            _ authorities: OptionalFlag<String>, _ certificate: OptionalFlag<String>, _ key: OptionalFlag<String>
-        )
-            throws(UsageError) -> TLSFiles
-        {
-            var files = TLSFiles(authorities: arguments[authorities])
-            switch (arguments[certificate], arguments[key]) {
-            case (let certificate?, let key?): files.identity = (certificate, key)
-            case (nil, nil): break
-            default: throw refusal("--\(certificate.declaration.name) and --\(key.declaration.name) go together")
-            }
-            return files
-        }
-        configuration.tls = try files(agentAuthorities, agentCertificate, agentKey)
-        configuration.consulTLS = try files(consulAuthorities, consulCertificate, consulKey)
+        configuration.tls = try tlsFiles(agentAuthorities, agentCertificate, agentKey, in: arguments)
+        configuration.consulTLS = try tlsFiles(consulAuthorities, consulCertificate, consulKey, in: arguments)
         configuration.tokenFile = arguments[agentToken]
         configuration.anonymousTokenFile = arguments[anonymousToken]
         configuration.servicesDirectory = arguments[agentServices]
@@ -203,6 +190,22 @@ extension ServerFlags {
                 "\(own) is both a member and --listen: on a member's machine, give --listen another port, or off")
         }
         return configuration
+    }
+
+    private static func tlsFiles(
+        _ authorities: OptionalFlag<String>, _ certificate: OptionalFlag<String>, _ key: OptionalFlag<String>,
+        in arguments: ParsedArguments
+    ) throws(UsageError) -> TLSFiles {
+        var files = TLSFiles(authorities: arguments[authorities])
+        switch (arguments[certificate], arguments[key]) {
+        case (let certificate?, let key?): files.identity = (certificate, key)
+        case (nil, nil): break
+        default:
+            throw UsageError(
+                command: "concordd agent",
+                .rule("--\(certificate.declaration.name) and --\(key.declaration.name) go together"))
+        }
+        return files
     }
 
     private static func members(inFile path: String, replacing first: [MemberURL]) throws(SystemError) -> [MemberURL] {

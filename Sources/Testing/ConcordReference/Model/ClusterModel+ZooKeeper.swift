@@ -34,7 +34,11 @@ struct ZooKeeperCaller {
 
     var token: String? { credentials == Self.password ? nil : credentials }
     /// Its identity in the scheme `digest`.
-    var digest: String? { credentials.map { token == nil ? ACLEntry.user : ACLEntry.identity(ofToken: String($0.split(separator: "_")[1])) } }
+    var digest: String? {
+        credentials.map {
+            token == nil ? ACLEntry.user : ACLEntry.identity(ofToken: String($0.split(separator: "_")[1]))
+        }
+    }
 
     func isGranted(anyOf permissions: Int, by acl: [ACLEntry]) -> Bool {
         acl.contains {

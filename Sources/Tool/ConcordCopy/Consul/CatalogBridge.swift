@@ -301,7 +301,7 @@ package final class CatalogBridge {
     private func keepStandIns(inConsul view: CatalogView, for machines: [String: Machine], _ ours: CatalogView)
         throws(CopyFailure)
     {
-        var requests: [ConsulRequest] = []
+        var requests: [RemoteRequest] = []
         for (name, machine) in machines.sorted(by: { $0.key < $1.key })
         where !view.isAlive(name) && machine.departure != "left" {
             let (held, status) = (view.nodes[name], machine.status == "alive" ? "passing" : "critical")
@@ -339,7 +339,7 @@ package final class CatalogBridge {
         _ = try concord.send(requests)
     }
 
-    private static func maintain(_ route: String, on node: String, reason: String?) -> ConsulRequest {
+    private static func maintain(_ route: String, on node: String, reason: String?) -> RemoteRequest {
         .put("\(route)?node=\(node.inURL)&enable=\(reason != nil)&reason=\((reason ?? "").inURL)")
     }
 }

@@ -87,7 +87,7 @@ final class CatalogReader {
 
     func read() throws(CopyFailure) -> CatalogView {
         let heads = try remote.send(
-            ["catalog/services", "health/state/warning", "catalog/nodes"].map(ConsulRequest.get))
+            ["catalog/services", "health/state/warning", "catalog/nodes"].map(RemoteRequest.get))
         let names = try remote.json(in: heads[0]).members.map(\.name)
         if let last, last.indexes == heads.map(\.index) { return last.view }
         let entries = try remote.jsons(for: names.map { .get("health/service/\($0.inURL)") }).flatMap(\.elements)

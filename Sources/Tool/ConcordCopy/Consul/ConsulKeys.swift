@@ -175,7 +175,7 @@ final class ConsulKeys {
     }
 
     /// Concord forgets old deletions, and so tells exactly only whether anything has changed since an index.
-    private func probe(_ prefix: [UInt8]) -> ConsulRequest {
+    private func probe(_ prefix: [UInt8]) -> RemoteRequest {
         .get("kv/\(Key.inURL(prefix))?keys&separator=/" + (remote.isConcord ? "&index=\(index ?? 0)" : ""))
     }
 
@@ -218,7 +218,7 @@ final class ConsulKeys {
         try remote.json(in: response)["Results"].elements.map { ConsulKey($0["KV"]) }
     }
 
-    private static func reading(_ verb: String, _ keys: [[UInt8]]) -> ConsulRequest {
+    private static func reading(_ verb: String, _ keys: [[UInt8]]) -> RemoteRequest {
         .put("txn", .array(keys.map { ["KV": ["Verb": GoJSON(verb), "Key": GoJSON($0)]] }))
     }
 }

@@ -71,7 +71,7 @@ package final class ConsulTokens {
         guard hasACLs, isLast || now >= dueAt else { return }
         dueAt = now + CopyLimits.tokensMilliseconds
         let heads = try consul.send(
-            ["acl/tokens", "acl/policies", "acl/roles", "catalog/services"].map(ConsulRequest.get))
+            ["acl/tokens", "acl/policies", "acl/roles", "catalog/services"].map(RemoteRequest.get))
         guard isLast || heads.map(\.index) != indexes else { return }
         guard try hasConcordTokens() else {
             return warn("Concord has no access control, so Consul's tokens do not come along")
@@ -80,7 +80,7 @@ package final class ConsulTokens {
         let translate = try translator(policies: heads[1], roles: heads[2], services: heads[3])
         let (held, heldRoles) = (try list("tokens", by: "id"), try list("roles", by: "name"))
         var roles: [String: [String]] = [:]
-        var requests: [ConsulRequest] = []
+        var requests: [RemoteRequest] = []
         for token in tokens {
             let (name, rights) = translate(token)
             roles[name] = rights
@@ -102,7 +102,7 @@ package final class ConsulTokens {
         indexes = heads.map(\.index)
     }
 
-    private func change(of token: Token, role: String, over held: GoJSON?) -> ConsulRequest? {
+    private func change(of token: Token, role: String, over held: GoJSON?) -> RemoteRequest? {
         if let held {
             // The operator may have given it further roles.
             let old = held["roles"].elements.map(\.asText)
@@ -123,7 +123,7 @@ package final class ConsulTokens {
         return .native("PUT", "auth/tokens/\(token.id)", JSONDocument.encode(request))
     }
 
-    private static func change(ofRole name: String, to rights: [String], over held: GoJSON?) -> ConsulRequest? {
+    private static func change(ofRole name: String, to rights: [String], over held: GoJSON?) -> RemoteRequest? {
         let documents = rights.map { text -> RightDocument in
             let parts = text.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false).map(String.init)
             return RightDocument(scope: parts[0], level: parts[1], prefix: parts.dropFirst(2).first)
@@ -221,7 +221,7 @@ package final class ConsulTokens {
         let (tokens, held) = (try readTokens(in: consul.response(to: .get("acl/tokens"))), try list("tokens", by: "id"))
         let carried = tokens.filter { !$0.isAnonymous && $0.json["CreateIndex"].asIndex <= claim.note.tokensIndex ?? 0 }
         var probes = carried.filter { held[$0.id] != nil }.map {
-            (id: $0.id, request: ConsulRequest.get("kv/\(ConsulKeys.markerName)"), secret: $0.secret)
+            (id: $0.id, request: RemoteRequest.get("kv/\(ConsulKeys.markerName)"), secret: $0.secret)
         }
         for index in probes.indices { probes[index].request.token = probes[index].secret }
         let rotated = Set(
@@ -237,7 +237,7 @@ package final class ConsulTokens {
                 continue
             }
             try consul.json(
-                for: ConsulRequest(method: "DELETE", target: "acl/token/\(token.json["AccessorID"].asText)"))
+                for: RemoteRequest(method: "DELETE", target: "acl/token/\(token.json["AccessorID"].asText)"))
             say("Deleted \(token.title) in Consul, since Concord has revoked or rotated it.")
         }
         let (ids, roles) = (Set(tokens.map(\.id)).subtracting(rotated), try list("roles", by: "name"))

@@ -26,7 +26,7 @@ final class ExternalCopier {
         let (theirs, ours) = (
             Dictionary(grouping: source.instances) { $0.key.node }, Dictionary(grouping: held.instances) { $0.key.node }
         )
-        var requests: [(node: String, request: ConsulRequest)] = []
+        var requests: [(node: String, request: RemoteRequest)] = []
         var planned: [String: [[UInt8]?]] = [:]
         for (name, node) in source.nodes.sorted(by: { $0.key < $1.key }) where node.isExternal || node.isCopy {
             if let other = held.nodes[name], !isOwn(other), !other.isStandIn {
@@ -57,7 +57,7 @@ final class ExternalCopier {
     }
 
     private func registrations(of node: CatalogView.Node, _ instances: [CatalogView.Instance], isLast: Bool)
-        -> [ConsulRequest]
+        -> [RemoteRequest]
     {
         func list(_ checks: [GoJSON]) -> GoJSON {
             .array(checks.map { $0.selecting("CheckID", "Name", "Status", "Notes", "Output", "ServiceID") })
@@ -79,7 +79,7 @@ final class ExternalCopier {
     private func removals(
         on node: CatalogView.Node, _ wanted: [CatalogView.Instance], heldChecks: [GoJSON],
         _ held: [CatalogView.Instance]
-    ) -> [ConsulRequest] {
+    ) -> [RemoteRequest] {
         let services = Set(held.map { $0.service["ID"].asText }).subtracting(wanted.map { $0.service["ID"].asText })
         let checks = Set((heldChecks + held.flatMap(\.checks)).map { $0["CheckID"].asText })
             .subtracting((node.checks + wanted.flatMap(\.checks)).map { $0["CheckID"].asText })

@@ -55,14 +55,14 @@ final class MirrorKeeper {
         for (place, _) in due { placed[place]?.reportedAt = now }
     }
 
-    private func update(_ place: Place, to status: String) -> ConsulRequest {
+    private func update(_ place: Place, to status: String) -> RemoteRequest {
         .put("agent/check/update/\(place.id.inURL)\(query(place))", ["Status": GoJSON(status)])
     }
 
     private func register(_ wanted: [(key: Place, value: Mirror)], shown: [Place: CatalogView.Instance], now: UInt64)
         throws(CopyFailure)
     {
-        let due = wanted.compactMap { place, mirror -> (Place, Mirror, ConsulRequest)? in
+        let due = wanted.compactMap { place, mirror -> (Place, Mirror, RemoteRequest)? in
             guard refusedAt[place].map({ now >= $0 + CopyLimits.mirrorTTLMilliseconds }) ?? true else { return nil }
             let isCurrent = placed[place]?.registration == registration(of: mirror, at: place, status: "").body
             return isCurrent ? nil : (place, mirror, registration(of: mirror, at: place, status: mirror.status))
@@ -112,7 +112,7 @@ final class MirrorKeeper {
     private func remove(_ places: [Place]) throws(CopyFailure) {
         guard !places.isEmpty else { return }
         var requests = places.map {
-            ConsulRequest.put("catalog/deregister", ["Node": GoJSON($0.node), "ServiceID": GoJSON($0.id)])
+            RemoteRequest.put("catalog/deregister", ["Node": GoJSON($0.node), "ServiceID": GoJSON($0.id)])
         }
         if !remote.isConcord {
             let own = Set(try remote.json(for: .get("agent/services")).members.map(\.name))
@@ -132,7 +132,7 @@ final class MirrorKeeper {
     private func place(ofShown id: Place) -> Place { remote.isConcord ? id : Place(node: "", id: id.id) }
     private func query(_ place: Place) -> String { remote.isConcord ? "?node=\(place.node.inURL)" : "" }
 
-    private func registration(of mirror: Mirror, at place: Place, status: String) -> ConsulRequest {
+    private func registration(of mirror: Mirror, at place: Place, status: String) -> RemoteRequest {
         let (original, node) = (mirror.original, mirror.original.node)
         let expiry: GoJSON = [
             "TTL": GoJSON("\(CopyLimits.mirrorTTLMilliseconds)ms"), "DeregisterCriticalServiceAfter": "10m",

@@ -8,10 +8,10 @@ package protocol RemoteConsul: AnyObject {
     var isConcord: Bool { get }
 
     /// Makes the requests in any order, and returns a response for each. A missing leader is thrown.
-    func send(_ requests: [ConsulRequest]) throws(CopyFailure) -> [ConsulResponse]
+    func send(_ requests: [RemoteRequest]) throws(CopyFailure) -> [ConsulResponse]
 }
 
-package struct ConsulRequest: Sendable {
+package struct RemoteRequest: Sendable {
     package var method: String
     /// What follows `/v1/`.
     package var target: String
@@ -23,14 +23,14 @@ package struct ConsulRequest: Sendable {
     /// Takes the place of the copy's own token.
     package var token: String?
 
-    package static func get(_ target: String) -> ConsulRequest { ConsulRequest(method: "GET", target: target) }
+    package static func get(_ target: String) -> RemoteRequest { RemoteRequest(method: "GET", target: target) }
 
-    static func put(_ target: String, _ json: GoJSON? = nil, run: UInt64 = 0) -> ConsulRequest {
-        ConsulRequest(method: "PUT", target: target, body: json?.encoded, run: run)
+    static func put(_ target: String, _ json: GoJSON? = nil, run: UInt64 = 0) -> RemoteRequest {
+        RemoteRequest(method: "PUT", target: target, body: json?.encoded, run: run)
     }
 
-    static func native(_ method: String, _ target: String, _ body: [UInt8]? = nil) -> ConsulRequest {
-        ConsulRequest(method: method, target: target, body: body, isNative: true)
+    static func native(_ method: String, _ target: String, _ body: [UInt8]? = nil) -> RemoteRequest {
+        RemoteRequest(method: method, target: target, body: body, isNative: true)
     }
 }
 
@@ -55,7 +55,7 @@ package struct ConsulResponse: Sendable {
 }
 
 extension RemoteConsul {
-    func response(to request: ConsulRequest) throws(CopyFailure) -> ConsulResponse { try send([request])[0] }
+    func response(to request: RemoteRequest) throws(CopyFailure) -> ConsulResponse { try send([request])[0] }
 
     /// A response of 404 counts as `null`.
     func json(in response: ConsulResponse) throws(CopyFailure) -> GoJSON {
@@ -66,11 +66,11 @@ extension RemoteConsul {
         }
     }
 
-    @discardableResult func json(for request: ConsulRequest) throws(CopyFailure) -> GoJSON {
+    @discardableResult func json(for request: RemoteRequest) throws(CopyFailure) -> GoJSON {
         try json(in: response(to: request))
     }
 
-    func jsons(for requests: [ConsulRequest]) throws(CopyFailure) -> [GoJSON] {
+    func jsons(for requests: [RemoteRequest]) throws(CopyFailure) -> [GoJSON] {
         try send(requests).map { response throws(CopyFailure) in try json(in: response) }
     }
 

@@ -43,7 +43,7 @@
                 try endBridge(bridge, run, tokens)
                 return code
             }
-            let target = ConsulTarget(
+            let target = ConsulWriteTarget(
                 isImport ? cluster : consul, from: source, claim, fence: fence,
                 overwrites: tool.parsed[ToolDeclaration.undoesStrays],
                 random: .random(in: 0 ... .max))

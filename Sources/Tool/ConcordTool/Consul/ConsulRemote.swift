@@ -28,7 +28,7 @@
 
         var name: String { isConcord ? "Concord" : "Consul" }
 
-        func send(_ requests: [ConsulRequest]) throws(CopyFailure) -> [ConsulResponse] {
+        func send(_ requests: [RemoteRequest]) throws(CopyFailure) -> [ConsulResponse] {
             guard !requests.isEmpty else { return [] }
             let endpoint = endpoints[turn % endpoints.count]
             return try exchange(requests.map(prepared), with: endpoint).map { answer throws(CopyFailure) in
@@ -55,7 +55,7 @@
                 && !response.complaint.contains("rpc error making call: failed inserting")
         }
 
-        private func prepared(_ request: ConsulRequest) -> TransportRequest {
+        private func prepared(_ request: RemoteRequest) -> TransportRequest {
             let isBridged = isConcord && !request.isNative
             var headers =
                 isBridged ? [(name: MoveDocument.headerName, value: MoveDocument.text(ofRun: request.run))] : []

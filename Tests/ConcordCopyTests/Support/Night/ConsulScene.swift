@@ -35,7 +35,7 @@ final class ConsulScene: ModelWorld, NightScene {
         let claim = makeClaim()
         let source = ConsulSource(ConsulLink(to: model(on: .source), in: self))
         let fence = ConsulFence(of: source, claim)
-        let target = ConsulTarget(
+        let target = ConsulWriteTarget(
             ConsulLink(to: model(on: .target), in: self), from: source, claim, fence: fence, overwrites: false,
             random: random.next())
         return Copier(from: source, to: target, fence: fence, goal: .follow)

@@ -3,7 +3,7 @@ internal import ConcordBytes
 internal import ConcordConsul
 package import ConcordModel
 
-/// Keeps other writers, and the copy's own late writes, from the keys of a `ConsulTarget`.
+/// Keeps other writers, and the copy's own late writes, from the keys of a `ConsulWriteTarget`.
 protocol ConsulGuard: AnyObject {
     func begin(at position: UInt64) throws(CopyFailure)
     func tend(isLast: Bool) throws(CopyFailure)
@@ -14,7 +14,7 @@ protocol ConsulGuard: AnyObject {
 }
 
 /// The side of a move from or to Consul that takes the keys. See docs/internals/decisions/0081.
-package final class ConsulTarget: CopyTarget {
+package final class ConsulWriteTarget: CopyTarget {
     /// Does what belongs to the move besides its keys. The flag says that the source is closed, and nothing may be put off.
     package var carryAlong: (_ now: UInt64, _ isLast: Bool) throws(CopyFailure) -> Void = { _, _ in }
     private let keys: ConsulKeys
@@ -126,9 +126,9 @@ extension ConsulKey {
     }
 
     /// A value that does not fit a transaction in Base64 needs a request of its own.
-    func put(with parameter: String, run: UInt64 = 0) -> ConsulRequest {
+    func put(with parameter: String, run: UInt64 = 0) -> RemoteRequest {
         let bytes = Base64.decode(value) ?? []
-        return ConsulRequest(
+        return RemoteRequest(
             method: "PUT", target: "kv/\(Key.inURL(name.consulKey))?flags=\(flags)\(parameter)", body: bytes, run: run)
     }
 }
@@ -178,7 +178,7 @@ private final class ClaimedKeys: ConsulGuard {
 
     func write(_ parts: [[CopiedChange<ConsulKey>]]) throws(CopyFailure) {
         try claim.write { run throws(CopyFailure) in
-            let requests = parts.map { part -> ConsulRequest in
+            let requests = parts.map { part -> RemoteRequest in
                 if part[0].isLarge, let entry = part[0].entry { return entry.put(with: "", run: run) }
                 return .put("txn", .array(part.map { $0.step(replacing: nil) }), run: run)
             }

@@ -43,7 +43,7 @@ import Testing
     }
 
     @Test func `refusals keep their numbers`() {
-        #expect(RefusalCode.allCases.map(\.rawValue) == [UInt8](1...46))
+        #expect(RefusalCode.allCases.map(\.rawValue) == [UInt8](1...47))
         #expect(RefusalCode.notFound.rawValue == 1)
         #expect(RefusalCode.otherTerm.rawValue == 15)
         #expect(NodeKind.allCases.map(\.rawValue) == [1, 2, 3, 4])

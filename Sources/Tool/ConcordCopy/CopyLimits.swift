@@ -56,8 +56,6 @@ package enum CopyLimits {
     static let overlapMilliseconds: UInt64 = 1500
     /// The same for an agent of Consul, which delays its first report at random.
     static let consulOverlapMilliseconds: UInt64 = 5000
-    /// How often Consul's members are looked at for agents that have been replaced.
-    static let pruneMilliseconds: UInt64 = 3000
     /// The skipped external nodes that a move remembers.
     package static let skippedNodesMax = 200
     /// How long mirrors keep their last status while their side does not answer.

@@ -172,7 +172,7 @@ final class ModelConsul: ModelServer {
                 id,
                 Session(node: "server", ttl: milliseconds("TTL"), delay: milliseconds("LockDelay"), deletes: deletes))
             return response(["ID": GoJSON(id)])
-        case "catalog/services", "health/state/warning": return response(.null)
+        case "catalog/services", "health/state/warning", "agent/members": return response(.null)
         case "catalog/nodes", "health/state/any":
             return response(.array(agents.map { ["Node": GoJSON($0), "CheckID": "serfHealth", "Status": "passing"] }))
         case let target where target.hasPrefix("session/destroy/"):

@@ -34,9 +34,6 @@ package final class CatalogBridge {
     private lazy var toConcord = ExternalCopier(to: concord) { [unowned self] in warn($0) }
     /// Whether the external services have been copied for the switch, after which the target may change them.
     private var hasSettled = false
-    private var pruned: (names: Set<String>, at: UInt64) = ([], 0)
-    /// The machines that have Consul's agent again.
-    private var returned: Set<String> = []
     private var readAt: UInt64 = 0
     private var stragglers: [CatalogView.InstanceID: Straggler] = [:]
     /// Since when each machine has had both agents, and what has last been said of it.
@@ -90,18 +87,14 @@ package final class CatalogBridge {
                 inConsul.keep(
                     mirrors(of: ours, beside: theirs, withExternal: isImport, node: node), in: theirs, now: now))
         try keepStandIns(inConcord: ours, for: theirs, machines, hosting: Set(forConcord.map { $0.node.lowercased() }))
-        try pruneFormerAgents(of: machines, in: theirs, now: now)
-        if !isImport { try endPassedSessions(of: machines, in: theirs) }
+        try pruneFormerAgents(of: machines, in: theirs)
         try keepStandIns(inConsul: theirs, for: machines, ours)
         try carryMaintenance(from: theirs, to: ours, onBothSides: isImport ? both : [])
         hasSettled = hasSettled || isLast
         if hasConsulKeys, isImport, !hasSettled || isLast {
             try toConcord.copy(theirs, to: ours, adoptedIndex: 0, isLast: isLast)
         } else if hasConsulKeys, !isImport {
-            // A returning agent's node has no `serfHealth` for a moment.
-            var external = theirs
-            for name in machines.keys { external.nodes[name] = nil }
-            try toConcord.copy(external, to: ours, adoptedIndex: .max, isLast: true)
+            try toConcord.copy(theirs, to: ours, adoptedIndex: .max, isLast: true)
         } else if !isImport, !hasSettled || isLast {
             try toConsul.copy(ours, to: theirs, adoptedIndex: adoptedIndex, isLast: isLast)
         }
@@ -268,33 +261,9 @@ package final class CatalogBridge {
     }
 
     /// While Consul remembers an agent that has left, it removes the node of that name once a minute, with its sessions.
-    private func pruneFormerAgents(of machines: [String: Machine], in view: CatalogView, now: UInt64)
-        throws(CopyFailure)
-    {
-        let converted = Set(machines.filter { $1.status == "alive" && $1.departure == nil && !view.isAlive($0) }.keys)
-        guard !converted.isEmpty, converted != pruned.names || now >= pruned.at + CopyLimits.pruneMilliseconds else {
-            return
-        }
-        // Serf's numbers for `left` and `failed`.
-        let former = try consul.json(for: .get("agent/members")).elements.filter {
-            converted.contains($0["Name"].asText.lowercased()) && [3, 4].contains($0["Status"].asIndex)
-        }
-        _ = try consul.send(former.map { .put("agent/force-leave/\($0["Name"].asText.inURL)?prune") })
-        pruned = (converted, now)
-    }
-
-    /// A session from before Consul's agent is not bound to that agent's health, so without a TTL nothing would end it.
-    private func endPassedSessions(of machines: [String: Machine], in view: CatalogView) throws(CopyFailure) {
-        for name in machines.keys.sorted() where view.isAlive(name) && !returned.contains(name) {
-            guard let node = view.nodes[name] else { continue }
-            let since = node.checks.first { $0["CheckID"].asText == "serfHealth" }?["CreateIndex"].asIndex ?? 0
-            let older = try consul.json(for: .get("session/node/\(node.name.inURL)")).elements.filter {
-                $0["CreateIndex"].asIndex < since && $0["TTL"].asText.isEmpty
-            }
-            _ = try consul.jsons(for: older.map { .put("session/destroy/\($0["ID"].asText)") })
-            returned.insert(name)
-        }
-        returned = returned.filter(view.isAlive)
+    private func pruneFormerAgents(of machines: [String: Machine], in view: CatalogView) throws(CopyFailure) {
+        let replaced = view.formerAgents.filter { machines[$0.lowercased()].map { $0.status == "alive" && $0.departure == nil } == true }
+        _ = try consul.send(replaced.map { .put("agent/force-leave/\($0.inURL)?prune") })
     }
 
     /// Lets the names of Concord's machines resolve, and gives their sessions a check that fails when they die.
@@ -320,6 +289,11 @@ package final class CatalogBridge {
         for (name, node) in view.nodes.sorted(by: { $0.key < $1.key })
         where node.isStandIn && machines[name].map({ $0.departure == "left" }) ?? true {
             requests.append(.put("catalog/deregister", ["Node": GoJSON(node.name)]))
+        }
+        // Consul's agent may lack the right to remove the check, and its sessions would then outlive the machine.
+        for node in view.nodes.keys.sorted().filter(view.isAlive).compactMap({ view.nodes[$0] })
+        where node.checks.contains(where: { $0["CheckID"].asText == BridgeNames.machineCheck }) {
+            requests.append(.put("catalog/deregister", ["Node": GoJSON(node.name), "CheckID": GoJSON(BridgeNames.machineCheck)]))
         }
         _ = try consul.send(requests)
     }

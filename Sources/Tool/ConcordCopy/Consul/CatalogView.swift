@@ -70,6 +70,8 @@ struct CatalogView {
     var mirrors: [InstanceID: Instance] = [:]
     /// The services of the mesh, which cannot come along.
     var proxies: Set<String> = []
+    /// The agents that Consul's gossip remembers as left or failed.
+    var formerAgents: [String] = []
 
     func isAlive(_ node: String) -> Bool { if case .agent(true) = nodes[node]?.kind { true } else { false } }
 }
@@ -85,7 +87,23 @@ final class CatalogReader {
 
     init(_ remote: any RemoteConsul) { self.remote = remote }
 
+    /// Consul's leader can miss an agent's arrival, and then gives its node no `serfHealth` for up to a minute.
     func read() throws(CopyFailure) -> CatalogView {
+        var view = try readCatalog()
+        guard !remote.isConcord else { return view }
+        for member in try remote.json(for: .get("agent/members")).elements {
+            let name = member["Name"].asText
+            // These are Serf's numbers.
+            switch member["Status"].asIndex {
+            case 1 where view.nodes[name.lowercased()]?.hasAgent == false: view.nodes[name.lowercased()]?.kind = .agent(isAlive: true)
+            case 3, 4: view.formerAgents.append(name)
+            default: break
+            }
+        }
+        return view
+    }
+
+    private func readCatalog() throws(CopyFailure) -> CatalogView {
         let heads = try remote.send(
             ["catalog/services", "health/state/warning", "catalog/nodes"].map(RemoteRequest.get))
         let names = try remote.json(in: heads[0]).members.map(\.name)

@@ -262,7 +262,9 @@ package final class CatalogBridge {
 
     /// While Consul remembers an agent that has left, it removes the node of that name once a minute, with its sessions.
     private func pruneFormerAgents(of machines: [String: Machine], in view: CatalogView) throws(CopyFailure) {
-        let replaced = view.formerAgents.filter { machines[$0.lowercased()].map { $0.status == "alive" && $0.departure == nil } == true }
+        let replaced = view.formerAgents.filter {
+            machines[$0.lowercased()].map { $0.status == "alive" && $0.departure == nil } == true
+        }
         _ = try consul.send(replaced.map { .put("agent/force-leave/\($0.inURL)?prune") })
     }
 
@@ -293,7 +295,8 @@ package final class CatalogBridge {
         // Consul's agent may lack the right to remove the check, and its sessions would then outlive the machine.
         for node in view.nodes.keys.sorted().filter(view.isAlive).compactMap({ view.nodes[$0] })
         where node.checks.contains(where: { $0["CheckID"].asText == BridgeNames.machineCheck }) {
-            requests.append(.put("catalog/deregister", ["Node": GoJSON(node.name), "CheckID": GoJSON(BridgeNames.machineCheck)]))
+            requests.append(
+                .put("catalog/deregister", ["Node": GoJSON(node.name), "CheckID": GoJSON(BridgeNames.machineCheck)]))
         }
         _ = try consul.send(requests)
     }

@@ -95,7 +95,8 @@ final class CatalogReader {
             let name = member["Name"].asText
             // These are Serf's numbers.
             switch member["Status"].asIndex {
-            case 1 where view.nodes[name.lowercased()]?.hasAgent == false: view.nodes[name.lowercased()]?.kind = .agent(isAlive: true)
+            case 1 where view.nodes[name.lowercased()]?.hasAgent == false:
+                view.nodes[name.lowercased()]?.kind = .agent(isAlive: true)
             case 3, 4: view.formerAgents.append(name)
             default: break
             }

@@ -98,6 +98,7 @@ import Testing
         report(.inward, .copying)
         let body = ask(#"PUT /v1/session/create {"Name":"n"}"#, agent).body
         #expect(body.contains(#""Node":"box""#) && body.contains(#""Checks":["concord-machine"]"#), "\(body)")
+        #expect(body.contains(#""NodeChecks":["concord-machine"]"#), "\(body)")
     }
 
     @Test mutating func `blocked queries end when the keys close, and those of the catalog go on`() {

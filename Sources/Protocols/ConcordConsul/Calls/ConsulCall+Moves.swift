@@ -37,12 +37,11 @@ extension ConsulCall {
         else { return request.body }
         let own = GoJSON(BridgeNames.machineCheck)
         members.removeAll { $0.name.lowercased() == "node" || $0.value.isNull }
-        let lists = members.indices.filter { ["checks", "nodechecks"].contains(members[$0].name.lowercased()) }
-        for index in lists {
-            members[index].value = .array(
-                members[index].value.elements.map { $0.string?.text == CatalogCheck.serfID ? own : $0 })
-        }
-        if lists.isEmpty { members += [("Checks", .array([own])), ("NodeChecks", .array([]))] }
+        // Consul fills a missing list with `serfHealth`, and empties both if one is empty.
+        let lists = members.filter { ["checks", "nodechecks"].contains($0.name.lowercased()) }
+        members.removeAll { member in lists.contains { $0.name == member.name } }
+        let checks = lists.flatMap(\.value.elements).map { $0.string?.text == CatalogCheck.serfID ? own : $0 }
+        members += ["Checks", "NodeChecks"].map { ($0, GoJSON.array(lists.isEmpty ? [own] : checks)) }
         return GoJSON.object(members + [("Node", GoJSON(node))]).encoded
     }
 }

@@ -180,7 +180,7 @@ def back() -> None:
     check(len(long_leases(etcd)) == 2 and long_leases(members[0]) == long_leases(etcd), "the leases differ")
     until(lambda: not has(etcd, "/leader"), "the leader's key ends with its lease")
     refusal = concord(*words, code=1)
-    check("already has keys" in refusal, refusal)
+    check("have moved to etcd" in refusal, refusal)
 
 
 def lasting(found: Iterator[Entry]) -> Iterator[Entry]:

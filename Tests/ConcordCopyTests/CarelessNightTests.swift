@@ -6,6 +6,9 @@ import Testing
         case etcdImport, etcdImportWithUsers, etcdPrefixImport, etcdExport
         case zooKeeperImport, zooKeeperExport, consulImport, consulExport
 
+        /// These reach a lease that ends in the target first, and a write just before the move begins.
+        var rareSeeds: [UInt64] { self == .etcdExport ? [832] : self == .consulImport ? [756] : [] }
+
         func scene(seed: UInt64) -> any NightScene {
             switch self {
             case .etcdImport: EtcdScene(seed: seed, isImport: true)
@@ -24,7 +27,7 @@ import Testing
     func `a move that ends with 0 has lost no write and shared no lock, and a wipe costs the copy nothing`(kind: Kind) {
         let count: UInt64 = Sweep.size(2000, short: 150)
         var reached: [Night.Case: UInt64] = [:]
-        for seed in 0..<count {
+        for seed in Set(0..<count).union(kind.rareSeeds).sorted() {
             let night = Night(kind.scene(seed: seed))
             let faults = night.run()
             if let fault = faults.first {

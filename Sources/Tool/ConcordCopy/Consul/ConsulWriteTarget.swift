@@ -159,18 +159,29 @@ private final class ClaimedKeys: ConsulGuard {
                         + "\(earlier.name)' to use the keys as they are")
             }
             claim.note = MoveNote(of: earlier)
-        } else if !overwrites {
-            let session = try keys.remote.json(for: .get("session/list")).elements.first.map {
-                "the session '\($0["Name"].asText)'"
-            }
-            if let example = try keys.listNames().first?.quotedConsulKey ?? session {
-                throw .refused(
-                    "Concord already has keys or sessions of Consul's API, such as \(example); --overwrite replaces all its keys"
-                )
-            }
+        } else {
+            try refuseKeys()
         }
         claim.note.source = try source.identify(random: random)
         try claim.begin(after: earlier, raisesRevision: true)
+        // A program may have written a key just before the move began.
+        guard claim.note.hasOverwritten == nil else { return }
+        do { try refuseKeys() } catch {
+            if case .refused = error { try claim.report(.ended) }
+            throw error
+        }
+        claim.note.hasOverwritten = overwrites
+    }
+
+    private func refuseKeys() throws(CopyFailure) {
+        guard !overwrites else { return }
+        let session = try keys.remote.json(for: .get("session/list")).elements.first.map {
+            "the session '\($0["Name"].asText)'"
+        }
+        guard let example = try keys.listNames().first?.quotedConsulKey ?? session else { return }
+        throw .refused(
+            "Concord already has keys or sessions of Consul's API, such as \(example); --overwrite replaces all its keys"
+        )
     }
 
     func tend(isLast: Bool) {}

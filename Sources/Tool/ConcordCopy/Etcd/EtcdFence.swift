@@ -72,7 +72,7 @@ package final class EtcdFence: SourceFence {
                 guard case .refused = error else { throw error }
             }
         }
-        return lost.filter(sightings.wasRenewed).map {
+        return lost.map {
             Holder(
                 "the lease \(String($0, radix: 16)) has ended in \(target.name) before it did in \(remote.name)",
                 .goesOn)

@@ -23,15 +23,12 @@ struct LeaseSightings {
 
     private let source: EtcdSource
     private var known: [Int64: Sighting] = [:]
-    private var renewed: Set<Int64> = []
     private var list = LeaseList()
     private var lookedAt: UInt64?
     /// The start of the current step, and the leases that it has looked at.
     private var step: (at: UInt64, ids: [Int64]) = (0, [])
 
     init(_ source: EtcdSource) { self.source = source }
-
-    func wasRenewed(_ id: Int64) -> Bool { renewed.contains(id) }
 
     /// A long lease shows its renewal only against an earlier sighting.
     mutating func lookAtNewLeases(now: UInt64) throws(CopyFailure) {
@@ -104,7 +101,6 @@ struct LeaseSightings {
             lease.hasKeysOutside = !names.allSatisfy(source.scope.contains)
             let suffix = Array(("/" + String(id, radix: 16)).utf8)
             lease.hasLock = reply.leasedKeys.contains { $0.suffix(suffix.count).elementsEqual(suffix) }
-            if lease.isRenewed { renewed.insert(id) }
             known[id] = lease
             step.ids.append(id)
         }

@@ -7,7 +7,9 @@ import Testing
         case zooKeeperImport, zooKeeperExport, consulImport, consulExport
 
         /// These reach a lease that ends in the target first, and a write just before the move begins.
-        var rareSeeds: [UInt64] { self == .etcdExport ? [832] : self == .consulImport ? [756] : [] }
+        var rareSeeds: [UInt64] {
+            self == .etcdExport ? [832] : self == .consulImport ? [756, 931, 1139, 1150, 1235, 1380] : []
+        }
 
         func scene(seed: UInt64) -> any NightScene {
             switch self {

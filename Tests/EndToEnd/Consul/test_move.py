@@ -204,8 +204,9 @@ def wiped() -> None:
     estate.servers[0].consul.kill()
     shutil.rmtree("s0.consul")
     estate.start_consul()
-    importer.stops("has lost data")
-    once(estate, "import-consul", "--force", code=1)
+    # It may first find that the new Consul does not know its token yet.
+    importer.stops()
+    check("has lost data" in once(estate, "import-consul", "--force", code=1), "the cause is not named")
     estate.admin("moves", "end", json.loads(estate.admin("moves", "list", "--json"))["moves"][0]["id"])
     check("dear" in estate.admin("history", "consul:app/precious"), "the copy is gone")
 

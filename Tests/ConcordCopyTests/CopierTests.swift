@@ -151,6 +151,17 @@ import Testing
         #expect(world.target.keys.count == 3)
     }
 
+    @Test func `a small source that is wiped, filled and compacted does not empty the copy`() throws {
+        fill(2)
+        var copier = world.importer(.follow)
+        try world.run(&copier) { $0.stage == .following }
+        world.source.wipe()
+        for number in 0..<9 { world.source.commit(puts: [ModelEtcd.entry("/new/\(number)")]) }
+        world.source.compacted = world.source.revision
+        #expect(world.refusal(of: copier).contains("has lost data or is another cluster"))
+        #expect(world.target.keys.count == 2)
+    }
+
     @Test func `a run stops when another has taken over`() throws {
         var exports = (back.exporter(.follow), back.exporter(.follow))
         try back.run(&exports.0) { $0.stage == .following }

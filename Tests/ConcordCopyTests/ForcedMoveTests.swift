@@ -12,6 +12,11 @@ import Testing
         #expect(scene.perform(.open(session: 1, seconds: 30), on: .source) == .done)
         #expect(scene.perform(.lock(session: 1), on: .source) == .done)
         var copier = scene.makeCopier()
+        for _ in 0..<7 {
+            try scene.run(&copier, steps: 10)
+            scene.wait(10_000)
+            #expect(scene.perform(.renew(session: 1), on: .source) == .done)
+        }
         copier.goal = .force
         #expect(try scene.run(&copier))
         #expect(scene.perform(.renew(session: 1), on: .source) == .done)
@@ -22,5 +27,24 @@ import Testing
         #expect(scene.perform(.lock(session: 2), on: .target) == .refused)
         scene.wait(2000)
         #expect(scene.perform(.lock(session: 2), on: .target) == .done)
+    }
+
+    @Test(arguments: [true, false], [true, false])
+    func `a lock delay that no listing of sessions has shown runs out first`(isImport: Bool, precedesCommand: Bool)
+        throws
+    {
+        let scene = ConsulScene(seed: 1, isImport: isImport)
+        let source = scene.model(on: .source)
+        var copier = scene.makeCopier()
+        if !precedesCommand { try scene.run(&copier) { $0.stage == .following } }
+        source.open("1", .init(node: "gone", ttl: 30_000, delay: 60_000, deletes: false))
+        #expect(source.apply("lock", "lock", session: "1"))
+        if !precedesCommand { try scene.run(&copier, steps: 6) }
+        source.destroy("1")
+        let end = scene.now + 60_000
+        copier.goal = .force
+        #expect(try scene.run(&copier))
+        #expect(scene.perform(.open(session: 2, seconds: 100), on: .target) == .done)
+        #expect(scene.now >= end || scene.perform(.lock(session: 2), on: .target) == .refused)
     }
 }

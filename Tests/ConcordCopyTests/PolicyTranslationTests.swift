@@ -37,7 +37,8 @@ import Testing
             let needsList = random.chance(percent: 30)
             let made = PolicyTranslation(
                 policy.rules, allowsByDefault: policy.allowsByDefault, needsListPolicy: needsList,
-                services: ["a", "abx"])
+                services: ["a", "abx"]
+            ) { $0 == "a" }
             let context: Comment = "seed \(seed): \(made.rights) \(made.losses)"
             let nodes = Self.probes.map { policy.level("node", for: $0) }
             for name in Self.probes {
@@ -56,7 +57,8 @@ import Testing
                     try #require(made.losses.contains { $0.hasPrefix(start) }, context)
                     counts.lost += 1
                 }
-                try #require(granted["service"] != 1 || nodes.min() != 0, context)
+                try #require(
+                    granted["service"] == 0 || nodes.min() != 0 || granted["service"] == 2 && name == "a", context)
                 // A key shows in the listing of any prefix that may be listed.
                 let prefixRules = Policy(
                     rules: policy.rules.filter(\.isPrefix), allowsByDefault: policy.allowsByDefault)
@@ -96,7 +98,8 @@ import Testing
 
     private func translate(_ text: String) throws -> PolicyTranslation {
         PolicyTranslation(
-            try ConsulRule.parse(Array(text.utf8)), allowsByDefault: false, needsListPolicy: false, services: [])
+            try ConsulRule.parse(Array(text.utf8)), allowsByDefault: false, needsListPolicy: false, services: []
+        ) { _ in true }
     }
 
     private static func policy(_ random: inout SeededRandom) -> Policy {

@@ -12,8 +12,6 @@ package enum CopyLimits {
     /// The versions of keys by which a later run recognizes the source, and the longest name among them.
     static let landmarksMax = 8
     static let landmarkBytesMax = 1024
-    /// Programs may delete this many of them while the copy is not watching. If more are all gone, the source was wiped.
-    static let vanishedLandmarksMax = 3
     /// The spans of numbers that an export remembers as others'. Older ones have been looked at long before.
     static let gapsMax = 200
     /// The changes of one write, unless a single one is larger. More would delay the target's other clients.
@@ -56,8 +54,10 @@ package enum CopyLimits {
     static let overlapMilliseconds: UInt64 = 1500
     /// The same for an agent of Consul, which delays its first report at random.
     static let consulOverlapMilliseconds: UInt64 = 5000
-    /// The skipped external nodes that a move remembers.
-    package static let skippedNodesMax = 200
+    /// The skipped external nodes that a move remembers, and the services for which it has given rights.
+    package static let notedNamesMax = 200
+    /// How much sooner than its original a token's copy may seem to expire.
+    static let clockSlackSeconds: Int64 = 60
     /// How long mirrors keep their last status while their side does not answer.
     static let staleMirrorsMilliseconds: UInt64 = 600_000
     static let tokensMilliseconds: UInt64 = 1000

@@ -33,6 +33,7 @@ final class ModelConsul: ModelServer {
     private var index: UInt64 = 1
     /// That of the last change of a key.
     private var keysIndex: UInt64 = 1
+    private var hasHadSessions = false
 
     override func raiseRevision(to least: UInt64) { index = max(index, least) }
 
@@ -58,6 +59,7 @@ final class ModelConsul: ModelServer {
     func open(_ id: String, _ session: Session) {
         index += 1
         sessions[id] = session
+        hasHadSessions = true
         renew(id)
     }
 
@@ -163,7 +165,9 @@ final class ModelConsul: ModelServer {
         switch request.target {
         case "txn": return transact(steps).map { response(["Results": .array($0)]) } ?? response(.null, status: 409)
         case "session/list":
-            return response(.array(sessions.sorted { $0.key < $1.key }.map { Self.json(of: $1, id: $0) }))
+            return response(
+                .array(sessions.sorted { $0.key < $1.key }.map { Self.json(of: $1, id: $0) }),
+                index: hasHadSessions ? index : 1)
         case "session/create":
             func milliseconds(_ name: String) -> UInt64 { UInt64((body[name].string ?? []).dropLast(2).asText) ?? 0 }
             let id = "copy-\(index)"

@@ -9,8 +9,9 @@ import signal
 import subprocess
 import time
 from collections.abc import Sequence
+from typing import Any
 
-from estate import MANAGEMENT, READ_CATALOG, Estate, Machine
+from estate import ANONYMOUS, MANAGEMENT, READ_CATALOG, WEB_PORT, Estate, Machine
 from faults import cut_off
 from launcher import ENVIRONMENT, PROGRAMS, check, equal, start_all, typed, until
 from packages import needs
@@ -309,6 +310,81 @@ def way_back_forgets_nothing() -> None:
     check(estate.call("GET", "catalog/service/many"), "the only copy of a service is gone")
 
 
+def narrowed_rights() -> None:
+    """Concord takes rights from tokens, which neither the way back nor a second import returns to them unasked."""
+    def identity(token: str) -> dict[str, Any]:
+        return dict(estate.members[0].call("GET", "/v1/auth/whoami", headers={"Authorization": f"Bearer {token}"}))
+
+    def end_moves() -> None:
+        for move in json.loads(estate.admin("moves", "list", "--json"))["moves"]:
+            estate.admin("moves", "end", move["id"], "--force")
+
+    estate, _ = start(0)
+    narrowed, dismissed = (estate.token(name, 'key_prefix "app/" { policy = "write" }') for name in ("cut", "dismissed"))
+    once(estate, "import-consul", "--force", code=0)
+    estate.admin("role", "set", identity(narrowed)["roles"][0], "--allow", "consul:read:app/")
+    check("(cut) lacks consul:write:app/" in once(estate, "export-consul", "--force", code=1), "the token is not named")
+    policy = next(one for one in estate.call("GET", "acl/policies") if one["Name"] == "cut")
+    estate.call("PUT", f"acl/policy/{policy['ID']}", {"Name": "cut", "Rules": 'key_prefix "app/" { policy = "read" }'})
+    once(estate, "export-consul", "--force", code=0)
+
+    estate.admin("token", "revoke", identity(dismissed)["id"])
+    end_moves()
+    for command in ("import-consul", "export-consul"):
+        said = once(estate, command, "--force", "--overwrite", code=1)
+        check("(dismissed) has been revoked in Concord" in said, f"{command} does not name the token: {said}")
+    end_moves()
+    once(estate, "import-consul", "--force", "--overwrite", "--allow-wider-tokens", code=0)
+    identity(dismissed)
+
+
+def lookups_of_writers() -> None:
+    """Where anonymous callers see no catalog, a token that only writes a service comes to see it only on request."""
+    def rights() -> str:
+        return estate.admin("role", "list")
+
+    estate, _ = start(0)
+    estate.call("PUT", f"acl/token/{ANONYMOUS}", {"Policies": []})
+    importer = estate.follow("import-consul")
+    check("--allow-lookups" in importer.err and "services:write:/web/" not in rights(), importer.err)
+    importer.kill()
+    estate.follow("import-consul", "--allow-lookups").kill()
+    once(estate, "import-consul", "--force", code=0)
+    check("services:write:/web/" in rights(), "the right has not outlasted its flag")
+
+
+def monitored() -> None:
+    """The members take over the checks of consul-esm, which Consul still has after the way back."""
+    def register(name: str, port: int) -> None:
+        definition = {"HTTP": f"http://{machine.host}:{port}/", "Interval": "1s", "Timeout": "1s"}
+        estate.call("PUT", "catalog/register", {
+            "Node": name, "Address": machine.host, "NodeMeta": {"external-node": "true"},
+            "Service": {"Service": name, "Port": port},
+            "Checks": [{"Name": "up", "ServiceID": name, "Status": "passing", "Definition": definition},
+                       {"Name": "ping", "CheckID": "externalNodeHealth", "Status": "passing"}]})
+
+    estate = Estate(1, "--probe-allow", f"10.0.0.0/8:{WEB_PORT}")
+    machine = estate.add_machine("m0")
+    register("shop", WEB_PORT)
+    register("banned", 81)
+    importer = estate.follow("import-consul")
+    importer.says("may not probe")
+    machine.to_concord(importer)
+    importer.force(3)
+    for name in ("shop", "banned"):
+        expect([machine], name, [machine.host])
+    machine.web.kill()
+    expect([machine], "shop", [])
+    once(estate, "export-consul", "--force", code=0)
+    equal([one["Definition"].get("HTTP") for one in estate.call("GET", "health/checks/shop")],
+          [f"http://{machine.host}:{WEB_PORT}/"], "the definitions in Consul")
+
+    estate.call("PUT", "catalog/deregister", {"Node": "banned"})
+    estate.admin("moves", "end", json.loads(estate.admin("moves", "list", "--json"))["moves"][-1]["id"], "--force")
+    once(estate, "import-consul", "--force", "--overwrite", code=0)
+    expect([machine], "banned", [])
+
+
 def outages() -> None:
     """Concord loses its quorum, and on each way a machine is cut off while the command waits for it."""
     estate, (old, new) = start(2)
@@ -364,7 +440,7 @@ def large(keys: int = 100_000) -> None:
 
 
 CASES = [machines_there_and_back, catalogs, forgotten, wiped, strays_on_the_way_back, sessions, missed_steps,
-         way_back_forgets_nothing, outages, large]
+         way_back_forgets_nothing, narrowed_rights, lookups_of_writers, monitored, outages, large]
 
 
 def install(case: str) -> None:

@@ -16,7 +16,7 @@ SERVER = f"https://{LOOPBACK}:{PORT}"
 API_SERVER = "kube-apiserver"
 FLAGS = {
     API_SERVER: [
-        "--etcd-compaction-interval=5s", "--event-ttl=20s", f"--bind-address={LOOPBACK}", f"--secure-port={PORT}",
+        "--etcd-compaction-interval=5s", "--event-ttl=30s", f"--bind-address={LOOPBACK}", f"--secure-port={PORT}",
         f"--advertise-address={LOOPBACK}", "--endpoint-reconciler-type=none", "--authorization-mode=RBAC",
         "--service-cluster-ip-range=10.96.0.0/24", "--tls-cert-file=cert.pem", "--tls-private-key-file=key.pem",
         "--token-auth-file=tokens.csv", "--service-account-key-file=key.pem", f"--service-account-issuer={SERVER}",

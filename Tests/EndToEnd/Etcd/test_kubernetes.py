@@ -280,7 +280,7 @@ def moved(server: Server) -> None:
         scale(plane, pods)
         expect_pods(plane, pods)
         plane.expect("the old pods are untouched", lambda: old.items() <= versions(plane.items(f"{SHOP}/pods")).items())
-        plane.expect("a copied event ends with its lease", lambda: plane.call(f"{events}/{event}")[0] == 404, 40)
+        plane.expect("a copied event ends with its lease", lambda: plane.call(f"{events}/{event}")[0] == 404, 50)
 
     if server is Etcd:
         print("        skipped: only Concord copies")

@@ -110,4 +110,16 @@ def early() -> None:
     check_untouched(source.servers[0].zookeeper_port, "/b")
 
 
-CASES = [nested, above, other, wiped, unreadable, early]
+def unseen_acl() -> None:
+    """Keeps an ACL that was set in the target while the export was dead."""
+    source, member, words = prepare()
+    following(*words, "/a").force()
+    export = ["export-zookeeper", *words[1:], "--allow-lower-revisions", "/a", "--to", "/b"]
+    following(*export).kill()
+    client(source).run([Request("setACL", "/b/x", [(1, "world", "anyone")], -1)])
+    Follower(*export).stops("the ACL of /b/x", "--overwrite")
+    check(client(source).result("setData", "/b/x", b"new", -1) == "NoAuth", "the ACL has been undone")
+    check(member.value("/a/x") == b"old", "the cluster has lost its node")
+
+
+CASES = [nested, above, other, wiped, unreadable, early, unseen_acl]

@@ -35,11 +35,18 @@ struct CheckReader {
     }
 
     /// Adds a check of the catalog, which keeps the status that its registration states.
-    func addStatedCheck(to registration: inout ConsulRegistration, expires: Bool = false) throws(ConsulReply) {
+    /// - Parameter bridge: is given if the check's `Definition` counts, and says what the members may probe.
+    func addStatedCheck(to registration: inout ConsulRegistration, bridge: RegistrationReader?) throws(ConsulReply) {
         let shown: GoJSON = ["Type": GoJSON(try fields.bytes("Type")), "Output": GoJSON(try fields.bytes("Output"))]
-        let definition = try Fields(expires ? fields["Definition"] : .null, named: "Definition")
+        let definition = try Fields(bridge == nil ? .null : fields["Definition"], named: "Definition")
         let ttl = try definition.milliseconds("TTL")
-        try add(.reported(ttlMilliseconds: ttl > 0 ? ttl : nil), showing: shown, to: &registration)
+        var source = CheckDefinition.Source.reported(ttlMilliseconds: ttl > 0 ? ttl : nil)
+        let defined = try CheckReader(definition, id: id, title: title)
+        if let bridge, var probe = try defined.probe(bridge) {
+            probe.acceptsRefusal = try definition.flag("AcceptsRefusal")
+            source = .probed(probe, try definition.milliseconds("Interval") > 0 ? defined.schedule() : ProbeSchedule())
+        }
+        try add(source, showing: shown, to: &registration)
         try CheckReader.addRemoval(of: definition, to: &registration)
     }
 

@@ -100,9 +100,9 @@ struct RegistrationReader: Sendable {
 
     /// Reads `PUT /v1/catalog/register`.
     /// - Parameter kept: the address of the node, if it exists and is to stay as it is.
-    /// - Parameter isOfBridge: whether the `TTL` in the `Definition` of a service's check counts. Consul only shows it.
+    /// - Parameter bridge: the caller, if it is a move. Then a check's `Definition` counts, which Consul only shows.
     /// - Returns: one registration for each check of the node, and then one for the rest.
-    static func catalog(_ fields: Fields, node: [UInt8], keeping kept: [UInt8]?, isOfBridge: Bool = false)
+    static func catalog(_ fields: Fields, node: [UInt8], keeping kept: [UInt8]?, bridge: RegistrationReader? = nil)
         throws(ConsulReply)
         -> [ConsulRegistration]
     {
@@ -144,7 +144,7 @@ struct RegistrationReader: Sendable {
                     throw ConsulReply(400, "a node may have \(NodeChecks.countMax) checks of its own")
                 }
                 var single = ofNode
-                try reader.addStatedCheck(to: &single)
+                try reader.addStatedCheck(to: &single, bridge: bridge)
                 nodeChecks.append(try single.ofWholeNode())
                 continue
             }
@@ -152,7 +152,7 @@ struct RegistrationReader: Sendable {
                 throw .unsupported("checks of several services in one registration")
             }
             registration.serviceID = try serviceID.asName("ServiceID")
-            try reader.addStatedCheck(to: &registration, expires: isOfBridge)
+            try reader.addStatedCheck(to: &registration, bridge: bridge)
         }
         return nodeChecks + [registration]
     }

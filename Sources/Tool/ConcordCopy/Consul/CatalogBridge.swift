@@ -20,7 +20,7 @@ package final class CatalogBridge {
     package private(set) var externalIndex: UInt64 = 0
     /// Whether Consul has the keys, and with them the external services.
     package var hasConsulKeys: Bool
-    /// On the way back, the external nodes that Consul has had since this index are copies of Concord's.
+    /// The target's external nodes that have not changed since this index count as copies.
     package var adoptedIndex: UInt64 = 0
     private let consul: any RemoteConsul
     private let concord: any RemoteConsul
@@ -92,7 +92,7 @@ package final class CatalogBridge {
         try carryMaintenance(from: theirs, to: ours, onBothSides: isImport ? both : [])
         hasSettled = hasSettled || isLast
         if hasConsulKeys, isImport, !hasSettled || isLast {
-            try toConcord.copy(theirs, to: ours, adoptedIndex: 0, isLast: isLast)
+            try toConcord.copy(theirs, to: ours, adoptedIndex: adoptedIndex, isLast: isLast)
         } else if hasConsulKeys, !isImport {
             try toConcord.copy(theirs, to: ours, adoptedIndex: .max, isLast: true)
         } else if !isImport, !hasSettled || isLast {
@@ -151,7 +151,7 @@ package final class CatalogBridge {
         var chosen = side.instances.filter { id, _ in
             side.isAlive(id.node)
                 || withExternal && side.nodes[id.node]?.isExternal == true && other.nodes[id.node]?.isExternal != true
-                    && side.nodes[id.node]?.index ?? 0 > adoptedIndex
+                    && (isImport || side.nodes[id.node]?.index ?? 0 > adoptedIndex)
         }
         chosen.merge(stragglers.mapValues(\.instance)) { $1 }
         return chosen.compactMap { id, instance in

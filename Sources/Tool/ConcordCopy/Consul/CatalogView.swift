@@ -22,6 +22,8 @@ struct CatalogView {
 
         var name: String { json["Node"].asText }
         var maintenance: String? { checks.maintenance(id: "_node_maintenance") }
+        /// Whether `consul-esm` runs its checks.
+        var isMonitored: Bool { json["Meta"]["external-node"].asText == "true" }
         var isExternal: Bool { if case .external = kind { true } else { false } }
         var isCopy: Bool { if case .copy = kind { true } else { false } }
         var isStandIn: Bool { if case .standIn = kind { true } else { false } }

@@ -23,6 +23,10 @@ package final class ConsulFence: SourceFence {
     private let catalog: CatalogReader
     private var sessions: [String: Session] = [:]
     private var listedAt: UInt64?
+    /// What `ConsulSource.lockChanges` was then.
+    private var lockChanges = 0
+    /// A session that had ended before the first listing may have left a lock delay until then. No API shows those.
+    private var blindUntil: UInt64?
     private var drainedAt: UInt64?
     private var now: UInt64 = 0
 
@@ -37,7 +41,8 @@ package final class ConsulFence: SourceFence {
     /// A session that ends before the word may still have its lock delay afterwards.
     package func tend(now: UInt64) throws(CopyFailure) {
         self.now = now
-        if listedAt.map({ now >= $0 + CopyLimits.leaseListMilliseconds }) ?? true { try list() }
+        let isDue = listedAt.map { now >= $0 + CopyLimits.leaseListMilliseconds } ?? true
+        if isDue || lockChanges != source.lockChanges { try list() }
     }
 
     package func holders(now: UInt64) throws(CopyFailure) -> [Holder] {
@@ -53,6 +58,10 @@ package final class ConsulFence: SourceFence {
             return Holder(
                 subject + (key.map { " holds \($0)" } ?? " is alive"),
                 view.isAlive(node.lowercased()) ? .goesOn : .isStopped)
+        }
+        if let blindUntil, now < blindUntil {
+            let text = "a lock delay from before this command may last \((blindUntil - now + 999) / 1000) s more"
+            holders.append(Holder(text, .isAwaited))
         }
         for (name, node) in view.nodes.sorted(by: { $0.key < $1.key }) where node.hasAgent {
             let services = view.instances.keys.filter { $0.node == name }.map(\.id).sorted()
@@ -146,7 +155,11 @@ package final class ConsulFence: SourceFence {
     }
 
     private func list() throws(CopyFailure) {
-        let listed = try remote.json(for: .get("session/list")).elements
+        let response = try remote.response(to: .get("session/list"))
+        let listed = try remote.json(in: response).elements
+        // The index is 1 until the first session.
+        blindUntil = blindUntil ?? (response.index > 1 ? now + ConsulLimits.lockDelayMillisecondsMax : 0)
+        lockChanges = source.lockChanges
         var held: [String: [Key]] = [:]
         if !listed.isEmpty {
             for entry in source.keys.entries.values {

@@ -33,6 +33,8 @@ package final class ConsulSource: CopySource {
     let keys: ConsulKeys
     /// The id in Consul's marker, once the copy relies on it.
     private var identity: String?
+    /// Counts the keys that have been seen to get a new holder.
+    private(set) var lockChanges = 0
 
     package init(_ remote: any RemoteConsul) { keys = ConsulKeys(remote, keepsValues: true) }
 
@@ -57,6 +59,7 @@ package final class ConsulSource: CopySource {
             changes: changes.map { CopiedChange(name: $0.name, entry: $0.new) }, position: head, head: head,
             hasWriter: false)
         for (name, old, new) in changes {
+            if let session = new?.session, session != old?.session { lockChanges += 1 }
             // The end of a session releases or deletes its keys.
             if let old, old.session != nil, new?.session == nil, new?.hasContents(of: old) ?? true { continue }
             found.noteWriter(of: name)

@@ -2,7 +2,6 @@ internal import ConcordAPI
 internal import ConcordBytes
 internal import ConcordConsul
 internal import ConcordModel
-internal import ConcordServiceFiles
 
 /// Carries Consul's tokens to Concord with their secrets, and their revocations in both directions.
 package final class ConsulTokens {
@@ -17,7 +16,6 @@ package final class ConsulTokens {
         }
     }
 
-    private static let managementID = "00000000-0000-0000-0000-000000000001"
     /// The role with the rights of Consul's anonymous token.
     package static let anonymousRole = TokenText.consulIDPrefix + "anonymous"
 
@@ -30,6 +28,8 @@ package final class ConsulTokens {
     /// The tokens and policies as they were read, by their ids and indexes.
     private var details: [String: GoJSON] = [:]
     private var indexes: [UInt64] = []
+    /// The roles as this run has last set them.
+    private var carried: [String: [RightDocument]] = [:]
     private var dueAt: UInt64 = 0
     private var ownAccessor = ""
     package private(set) var count = 0
@@ -55,7 +55,7 @@ package final class ConsulTokens {
         guard hasACLs else { return }
         guard response.isSuccess || response.status == 403 else { throw consul.failure(response) }
         let own = response.isSuccess ? try consul.json(in: response) : .null
-        guard own["Policies"].elements.contains(where: { $0["ID"].asText == Self.managementID }) else {
+        guard own["Policies"].elements.contains(where: { $0["ID"].asText == ConsulRoles.managementID }) else {
             throw .refused("Consul has ACLs; set CONSUL_HTTP_TOKEN to a token that has the policy global-management")
         }
         ownAccessor = own["AccessorID"].asText
@@ -77,12 +77,13 @@ package final class ConsulTokens {
             return warn("Concord has no access control, so Consul's tokens do not come along")
         }
         let tokens = try readTokens(in: heads[0])
-        let translate = try translator(policies: heads[1], roles: heads[2], services: heads[3])
+        let services = try consul.json(in: heads[3]).members.map(\.name)
+        var translator = try readRoles(policies: heads[1], roles: heads[2], services: services, of: tokens)
         let (held, heldRoles) = (try list("tokens", by: "id"), try list("roles", by: "name"))
-        var roles: [String: [String]] = [:]
+        var roles: [String: [RightDocument]] = [:]
         var requests: [RemoteRequest] = []
         for token in tokens {
-            let (name, rights) = translate(token)
+            let (name, rights) = translator.role(of: token.json, isAnonymous: token.isAnonymous)
             roles[name] = rights
             if !token.isAnonymous, let request = change(of: token, role: name, over: held[token.id]) {
                 requests.append(request)
@@ -92,9 +93,21 @@ package final class ConsulTokens {
         requests += held.keys.filter { Self.isCarried($0) && !ids.contains($0) }.sorted().map {
             .native("DELETE", "auth/tokens/\($0)")
         }
+        translator.losses.forEach(warn)
+        if roles.values.joined().contains(where: { $0.text == "leases:write" }) {
+            warn("a token can end only its own sessions in Concord, unless you give it leases:admin")
+        }
+        let due = roles.filter { Self.rights(of: heldRoles[$0]) != $1 }.sorted { $0.key < $1.key }
+        for (name, rights) in due where carried[name] == rights {
+            warn("the role \(name) is set back to what Consul allows; until the switch, change its policies there")
+        }
         _ = try concord.jsons(
-            for: roles.sorted { $0.key < $1.key }.compactMap { Self.change(ofRole: $0, to: $1, over: heldRoles[$0]) })
+            for: due.map { .native("PUT", "auth/roles/\($0)", JSONDocument.encode(RoleRequest(rights: $1))) })
         _ = try concord.jsons(for: requests)
+        carried = roles
+        let prefixes = Set(roles.values.joined().compactMap(\.prefix))
+        claim.note.services = Array(
+            services.filter { prefixes.contains("/\($0)/") }.sorted().prefix(CopyLimits.notedNamesMax))
         count = tokens.count { !$0.isAnonymous }
         claim.note.tokensIndex = max(
             claim.note.tokensIndex ?? 0, tokens.map { $0.json["CreateIndex"].asIndex }.max() ?? 0)
@@ -111,8 +124,7 @@ package final class ConsulTokens {
             return Set(old) == Set(new)
                 ? nil : .native("PATCH", "auth/tokens/\(token.id)", JSONDocument.encode(request))
         }
-        let left = token.json["ExpirationTime"].string.map { _ in secondsUntil(token.json["ExpirationTime"].asText) ?? 0
-        }
+        let left = secondsLeft(of: token)
         guard left ?? 1 > 0 else { return nil }
         guard token.json["CreateIndex"].asIndex > claim.note.tokensIndex ?? 0 else {
             warn("\(token.title) has been revoked in Concord, and stays so; Consul takes it until you delete it there")
@@ -123,14 +135,12 @@ package final class ConsulTokens {
         return .native("PUT", "auth/tokens/\(token.id)", JSONDocument.encode(request))
     }
 
-    private static func change(ofRole name: String, to rights: [String], over held: GoJSON?) -> RemoteRequest? {
-        let documents = rights.map { text -> RightDocument in
-            let parts = text.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false).map(String.init)
-            return RightDocument(scope: parts[0], level: parts[1], prefix: parts.dropFirst(2).first)
-        }
-        let present = held.flatMap { JSONDocument.decodeReply(RoleDocument.self, from: $0.encoded) }?.rights
-        return present == documents
-            ? nil : .native("PUT", "auth/roles/\(name)", JSONDocument.encode(RoleRequest(rights: documents)))
+    private func secondsLeft(of token: Token) -> Int64? {
+        token.json["ExpirationTime"].string.map { _ in secondsUntil(token.json["ExpirationTime"].asText) ?? 0 }
+    }
+
+    private static func rights(of role: GoJSON?) -> [RightDocument]? {
+        role.flatMap { JSONDocument.decodeReply(RoleDocument.self, from: $0.encoded) }?.rights
     }
 
     /// Whether the move has made this token or role, whose name ends in 20 hexadecimal digits.
@@ -139,78 +149,44 @@ package final class ConsulTokens {
             && name.utf8.suffix(20).allSatisfy { $0.hexadecimalValue != nil }
     }
 
-    /// A denial in one policy limits the others, so all policies of a token make one role.
-    private func translator(policies: ConsulResponse, roles: ConsulResponse, services: ConsulResponse)
-        throws(CopyFailure)
-        -> (Token) -> (role: String, rights: [String])
+    private func readRoles(policies: ConsulResponse, roles: ConsulResponse, services: [String], of tokens: [Token])
+        throws(CopyFailure) -> ConsulRoles
     {
-        let known = Dictionary(try read("policy", in: policies, by: "ID").map { ($0["ID"].asText, $0) }) { $1 }
-        let links = Dictionary(try consul.json(in: roles).elements.map { ($0["ID"].asText, $0) }) { $1 }
-        let (agent, names) = (
-            try consul.json(for: .get("agent/self")), try consul.json(in: services).members.map(\.name)
-        )
-        let (settings, datacenter) = (agent["DebugConfig"], agent["Config"]["Datacenter"].asText)
-        let policy = [settings["ACLDefaultPolicy"], settings["ACLResolverSettings"]["ACLDefaultPolicy"]].map(\.asText)
-        var translated: [String: [String]] = [:]
-        return { [self] token in
-            let holders = [token.json] + token.json["Roles"].elements.compactMap { links[$0["ID"].asText] }
-            let sources = Self.sources(of: holders, known, datacenter: datacenter)
-            let hash = TokenText.secret(
-                of: Array(SHA256.digest(ArraySlice(sources.map(\.id).joined(separator: "\n").utf8)).prefix(10)))
-            let title = String(
-                (sources.first?.title ?? "none").filter { $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "-") }
-                    .prefix(30))
-            let role = token.isAnonymous ? Self.anonymousRole : "\(TokenText.consulIDPrefix)\(title)-\(hash)"
-            if let rights = translated[role] { return (role, rights) }
-            // A policy that cannot be read may deny what the others allow.
-            let isKnown = sources.allSatisfy { $0.rules != nil }
-            let translation = PolicyTranslation(
-                isKnown ? sources.flatMap { $0.rules ?? [] } : [], allowsByDefault: isKnown && policy.contains("allow"),
-                needsListPolicy: settings["ACLEnableKeyListPolicy"].isTrue, services: names)
-            var losses =
-                translation.losses
-                + sources.filter { $0.rules == nil }.map { "all rules, since \($0.title) cannot be read" }
-            if translation.rights.count > AccessLimits.rightsPerRoleMax {
-                losses.append("the rights beyond the first \(AccessLimits.rightsPerRoleMax)")
-            }
-            let subject = "the role \(role), for the policies \(sources.map(\.title).joined(separator: ", ")),"
-            for loss in losses { warn("\(subject) lacks \(loss)") }
-            translated[role] = Array(translation.rights.prefix(AccessLimits.rightsPerRoleMax))
-            return (role, translated[role] ?? [])
-        }
+        ConsulRoles(
+            policies: try read("policy", in: policies, by: "ID"), roles: try consul.json(in: roles).elements,
+            agent: try consul.json(for: .get("agent/self")), services: services,
+            anonymous: tokens.first(where: \.isAnonymous)?.json, allowsLookups: claim.note.allowsLookups == true)
     }
 
-    /// - Returns: the rules of each policy and identity that applies, or `nil` for one that cannot be read.
-    private static func sources(of holders: [GoJSON], _ policies: [String: GoJSON], datacenter: String)
-        -> [(id: String, title: String, rules: [ConsulRule]?)]
-    {
-        func applies(_ json: GoJSON) -> Bool {
-            let places = (json["Datacenters"].elements + [json["Datacenter"]]).map(\.asText).filter { !$0.isEmpty }
-            return places.isEmpty || places.contains(datacenter)
-        }
-        func all(_ resource: String, _ policy: String) -> ConsulRule {
-            ConsulRule(resource, isPrefix: true, name: "", policy: policy)
-        }
-        var found: [String: (String, [ConsulRule]?)] = [:]
-        for holder in holders {
-            for policy in holder["Policies"].elements.compactMap({ policies[$0["ID"].asText] }).filter(applies) {
-                let rules =
-                    policy["ID"].asText == managementID
-                    ? ["key", "service", "node", "session"].map { all($0, "write") }
-                    : try? ConsulRule.parse(policy["Rules"].string ?? [])
-                found[policy["ID"].asText] = (policy["Name"].asText, rules)
+    // MARK: Comparing
+
+    /// Returns the tokens that may do more in Consul than in Concord, each with the reason.
+    ///
+    /// A move that has carried the tokens itself knows which ones Concord has revoked. Any other can only name those that Concord lacks.
+    package func widerInConsul() throws(CopyFailure) -> [String] {
+        guard hasACLs, try hasConcordTokens() else { return [] }
+        let heldRoles = try list("roles", by: "name")
+        guard claim.note.tokensIndex != nil || heldRoles.keys.contains(where: Self.isCarried) else { return [] }
+        let heads = try consul.send(["acl/tokens", "acl/policies", "acl/roles"].map(RemoteRequest.get))
+        let (tokens, held) = (try readTokens(in: heads[0]), try list("tokens", by: "id"))
+        var roles = try readRoles(policies: heads[1], roles: heads[2], services: claim.note.services ?? [], of: tokens)
+        return tokens.filter { $0.json["AccessorID"].asText != ownAccessor }.compactMap { token in
+            let left = secondsLeft(of: token) ?? .max
+            guard left > 0 else { return nil }
+            guard let copy = token.isAnonymous ? ["roles": .array([GoJSON(Self.anonymousRole)])] : held[token.id] else {
+                return claim.note.tokensIndex == nil ? "\(token.title) has been revoked in Concord, or is new" : nil
             }
-            for name in holder["ServiceIdentities"].elements.filter(applies).map({ $0["ServiceName"].asText }) {
-                let own = ConsulRule("service", isPrefix: false, name: name, policy: "write")
-                found["service \(name)"] = (name, [own, all("service", "read"), all("node", "read")])
+            if let end: Int64 = copy["expires_in_ms"].integer(), end / 1000 + CopyLimits.clockSlackSeconds < left {
+                return "\(token.title) expires sooner in Concord"
             }
-            if holder["NodeIdentities"].elements.contains(where: applies) {
-                found["node"] = ("node", [all("service", "read")])
+            let own = copy["roles"].elements.flatMap { Self.rights(of: heldRoles[$0.asText]) ?? [] }
+                .compactMap { try? $0.right() }
+            let lacking = roles.role(of: token.json, isAnonymous: token.isAnonymous).rights.filter { wanted in
+                (try? wanted.right()).map { right in !own.contains { $0.includes(right) } } ?? false
             }
-            if !holder["TemplatedPolicies"].elements.isEmpty { found["templated"] = ("a templated policy", nil) }
-            if !holder["Rules"].asText.isEmpty { found["legacy"] = ("a legacy policy", nil) }
+            return lacking.isEmpty
+                ? nil : "\(token.title) lacks \(lacking.prefix(5).map(\.text).joined(separator: ", ")) in Concord"
         }
-        return found.sorted { $0.key < $1.key }.map { ($0.key, $0.value.0, $0.value.1) }
     }
 
     // MARK: Back to Consul
@@ -280,5 +256,5 @@ package final class ConsulTokens {
         return all
     }
 
-    private func warn(_ text: String) { if said.insert(text).inserted { say("warning: " + text) } }
+    package func warn(_ text: String) { if said.insert(text).inserted { say("warning: " + text) } }
 }

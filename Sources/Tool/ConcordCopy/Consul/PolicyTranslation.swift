@@ -31,7 +31,11 @@ package struct PolicyTranslation {
     /// - Parameter allowsByDefault: Consul's `default_policy`.
     /// - Parameter needsListPolicy: whether a rule that only reads keys forbids listing them.
     /// - Parameter services: the names of those that exist.
-    package init(_ rules: [ConsulRule], allowsByDefault: Bool, needsListPolicy: Bool, services: [String]) {
+    /// - Parameter mayShow: whether a service may be shown to those who write it but may not read nodes.
+    package init(
+        _ rules: [ConsulRule], allowsByDefault: Bool, needsListPolicy: Bool, services: [String],
+        mayShow: (String) -> Bool
+    ) {
         for rule in rules {
             let level: Level = rule.policy == "write" ? .write : ["read", "list"].contains(rule.policy) ? .read : .deny
             let selector = Selector(name: rule.name, isPrefix: rule.isPrefix)
@@ -48,7 +52,7 @@ package struct PolicyTranslation {
         }
         let listing = Set(rules.filter { $0.resource == "key" && $0.policy == "list" }.map(\.name))
         translateKeys { !needsListPolicy || listing.contains($0) }
-        translateServices(existing: services)
+        translateServices(existing: services, mayShow: mayShow)
         let sessions = least("session", below: .all)
         if sessions > .deny { rights.append("leases:\(sessions)") }
         lose("session", above: { _ in sessions }, "a right on sessions covers all nodes")
@@ -70,7 +74,7 @@ package struct PolicyTranslation {
     }
 
     /// Concord shows a service with its nodes, and the right on all services covers the nodes too.
-    private mutating func translateServices(existing: [String]) {
+    private mutating func translateServices(existing: [String], mayShow: (String) -> Bool) {
         let nodes = least("node", below: .all)
         let whole = min(least("service", below: .all), nodes)
         if whole > .deny { rights.append("services:\(whole):/") }
@@ -84,6 +88,12 @@ package struct PolicyTranslation {
                 (try? NodePath("/" + text)) != nil, !name.isEmpty
             else { continue }
             granted[selector] = level
+            guard nodes > .deny || mayShow(text) else {
+                losses.append(
+                    "service \"\(text)\" write: it would also let the token look the service up, which --allow-lookups accepts"
+                )
+                continue
+            }
             rights.append("services:\(level):/\(text)/")
         }
         // Without a right on any node, Consul shows no instance either.

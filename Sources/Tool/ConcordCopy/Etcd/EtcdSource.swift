@@ -76,6 +76,10 @@ package final class EtcdSource: CopySource {
             let deleted = Set((found.changes ?? []).filter { $0.entry == nil }.map(\.name))
             landmarks = landmarks.prefix(1) + landmarks.dropFirst().filter { !deleted.contains($0.name) }
             remember((found.changes ?? []).compactMap(\.entry))
+            if !deleted.isEmpty, landmarks.count <= CopyLimits.landmarksMax / 2 {
+                var first = ScopeReader(remote, scope)
+                remember((try? first.page(from: .root, before: nil, at: found.position))?.entries ?? [])
+            }
             return found
         case .gap: return gap
         // An older watch may have gone with its connection.
@@ -168,7 +172,7 @@ package final class EtcdSource: CopySource {
 
     /// After a compaction, a wiped source shows only in that all of the oldest keys have gone without an event.
     private func hasLostLandmarks(head: UInt64) throws(CopyFailure) -> Bool {
-        try hasWritten(landmarks, head: head).map { !$0 } ?? (landmarks.count > CopyLimits.vanishedLandmarksMax)
+        try hasWritten(landmarks, head: head).map { !$0 } ?? (landmarks.count > 1)
     }
 
     private func remember(_ entries: [EtcdKeyValue]) {

@@ -46,7 +46,10 @@ struct Ending {
             progress.recentWrites = isQuiet ? [] : written
             progress.quietInMilliseconds = isQuiet ? 0 : max(1, quietAt - min(quietAt, now))
             progress.waitedMilliseconds = now - (askedAt ?? now)
-            guard goal == .force || isQuiet && progress.holders.isEmpty else { return false }
+            guard
+                goal == .force && !progress.holders.contains(where: { $0.fate == .isAwaited })
+                    || isQuiet && progress.holders.isEmpty
+            else { return false }
             isClosing = true
         }
         progress.closure = isComplete ? try fence.close(now: now) : .open(reason: "some of its nodes are skipped")

@@ -13,6 +13,9 @@ package struct MoveNote: Codable, Equatable, Sendable {
     /// Consul's tokens up to this index have come along, and its catalog up to the other.
     package var tokensIndex: UInt64?
     package var catalogIndex: UInt64?
+    /// What the roles for those tokens were made with: the services that they name, and `--allow-lookups`.
+    package var services: [String]?
+    package var allowsLookups: Bool?
     /// Whether the target may hold nodes from before the move.
     package var hasOverwritten: Bool?
     /// Whether a run has seen an import through to its end, after the handover.

@@ -8,6 +8,8 @@ package struct Holder: Equatable, Sendable {
         /// It loses what it holds, and can take it again unless the source is closed.
         case isEvicted
         case goesOn
+        /// It ends by itself, and nothing can be done about it before, so even `force` waits.
+        case isAwaited
     }
 
     package let text: String

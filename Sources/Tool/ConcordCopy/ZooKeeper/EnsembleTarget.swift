@@ -18,6 +18,8 @@ package final class EnsembleTarget: TreeTarget {
         let run: UInt64
         var own: OwnWrites
         var landmarks: [Landmark]?
+        /// The upper ends of `aclVersions`, by a digest of the name.
+        var acls: [String: Int32]?
     }
 
     private static let marker = Key(text: "/zookeeper/concord-copy")
@@ -70,6 +72,7 @@ package final class EnsembleTarget: TreeTarget {
             }
             firstZxid = UInt64(clamping: found.stat.stamp.created)
             state.landmarks = found.marker?.landmarks
+            state.acls = found.marker?.acls
         } else if case .node(let top) = try tree.read([NodeVisit(.root, listsChildren: true)])[0],
             let key = top.children?.min() ?? (top.contents.value?.isEmpty == false ? .root : nil)
         {
@@ -158,11 +161,12 @@ package final class EnsembleTarget: TreeTarget {
                     steps.append(Step(key: key, request: .setValue(key, wanted.value, version: held.version)))
                 }
                 if held.acl != wanted.acl {
+                    try noteChange(ofACL: wanted.key, from: held.aclVersion)
                     aclChanges.append(Step(key: key, request: .setACL(key, wanted.acl)))
-                    aclVersions[wanted.key] = held.aclVersion...held.aclVersion &+ (held.aclVersion < .max ? 1 : 0)
                 }
             } else {
                 aclVersions[wanted.key] = nil
+                state.acls?[Self.digest(of: wanted.key)] = nil
                 steps.append(Step(key: key, request: .create(key, wanted.value, wanted.acl)))
             }
             let filler = Self.filler.placed(at: key)
@@ -179,6 +183,23 @@ package final class EnsembleTarget: TreeTarget {
         for (step, reply) in zip(aclChanges, try remote.exchange(aclChanges.map(\.request))) where reply.error != 0 {
             throw failure(reply.error, at: step.key)
         }
+    }
+
+    /// Refuses to replace an ACL that somebody has set while no run was watching.
+    private func noteChange(ofACL key: Key, from version: Int32) throws(CopyFailure) {
+        var known = state.acls ?? [:]
+        let name = Self.digest(of: key)
+        guard overwrites || key.isRoot || aclVersions[key] != nil || version <= known[name] ?? 0 else {
+            throw .strayWrites(to: remote.name, ["the ACL of \(key.placed(at: tree.top).text)"])
+        }
+        let next = version < .max ? version + 1 : version
+        aclVersions[key] = version...next
+        if known[name] != nil || known.count < CopyLimits.notedNamesMax { known[name] = next }
+        state.acls = known
+    }
+
+    private static func digest(of key: Key) -> String {
+        String(UInt64(truncatingIfNeeded: SipHash128.hash(key.bytes)), radix: 36)
     }
 
     package func delete(_ keys: [Key]) throws(CopyFailure) {

@@ -51,7 +51,10 @@ package final class EnsembleTree: TreeSource {
             let error = try remote.exchange([.watch(top)])[0].error
             canWatch = error != ZooKeeperError.unimplemented.rawValue
             guard error == 0 || !canWatch else {
-                throw .refused("\(remote.name) refuses to watch \(top.text) with the error \(error)")
+                let reason =
+                    error == ZooKeeperError.noAuth.rawValue
+                    ? "since the command may not read it; see \(remote.loginAdvice)" : "with the error \(error)"
+                throw .refused("\(remote.name) refuses to watch \(top.text) \(reason)")
             }
             head = try self.head()
         }

@@ -30,6 +30,11 @@ struct ConsulFlags {
 }
 
 extension ToolDeclaration {
+    static let allowsLookups = Switch(
+        "allow-lookups", help: "Let a token that writes a service look it up, even if it may not read nodes in Consul.")
+    static let allowsWiderTokens = Switch(
+        "allow-wider-tokens", help: "Go on although tokens get back from Consul what Concord has taken from them.")
+
     static let importConsul = CommandDeclaration(
         "import-consul", summary: "Copies the keys, tokens and external services of a running Consul.",
         discussion: """
@@ -39,7 +44,9 @@ extension ToolDeclaration {
             command is run again. Credentials default to the variables CONSUL_HTTP_TOKEN, CONSUL_HTTP_TOKEN_FILE, \
             CONSUL_CACERT, CONSUL_CLIENT_CERT and CONSUL_CLIENT_KEY.
             """,
-        flags: ConsulFlags.source.all + [followsSource, finishFile, forcesMove, undoesStrays],
+        flags: ConsulFlags.source.all + [
+            followsSource, finishFile, forcesMove, undoesStrays, allowsLookups, allowsWiderTokens,
+        ],
         examples: [
             .init(
                 "import-consul --from http://consul1:8500,http://consul2:8500 --follow",
@@ -53,7 +60,9 @@ extension ToolDeclaration {
             then pass requests for them on to Consul. With --follow, the command goes on showing each side's services in the \
             other's catalog, until no machine has Concord's agent.
             """,
-        flags: ConsulFlags.target.all + [followsSource, finishFile, forcesMove, undoesStrays, allowsOpenTarget],
+        flags: ConsulFlags.target.all + [
+            followsSource, finishFile, forcesMove, undoesStrays, allowsOpenTarget, allowsWiderTokens,
+        ],
         examples: [
             .init("export-consul --to http://consul1:8500 --follow", "Take the keys back, and then the machines")
         ])

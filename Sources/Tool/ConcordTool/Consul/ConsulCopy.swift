@@ -40,36 +40,13 @@
                 claim.note = MoveNote(of: finished)
                 guard isImport else { return try goOnBridging(run, bridge, tokens) }
                 let code = try report(after: finished, run, source, fence, claim)
-                try endBridge(bridge, run, tokens)
-                return code
+                return try endBridge(bridge, run, tokens) ?? code
             }
             let target = ConsulWriteTarget(
                 isImport ? cluster : consul, from: source, claim, fence: fence,
                 overwrites: tool.parsed[ToolDeclaration.undoesStrays],
                 random: .random(in: 0 ... .max))
-            var hasBegun = false
-            target.carryAlong = { now, isLast throws(CopyFailure) in
-                try bridge.check()
-                if isImport {
-                    try tokens.carryIn(now: now, isLast: isLast)
-                } else if !hasBegun || isLast {
-                    try tokens.carryRevocationsBack()
-                }
-                if !hasBegun {
-                    let index = isImport ? 0 : claim.note.catalogIndex ?? 0
-                    try bridge.use { [skipped = isImport ? [] : claim.note.skippedNodes ?? []] in
-                        $0.adoptedIndex = index
-                        $0.spare(skipped)
-                    }
-                    bridge.begin()
-                    hasBegun = true
-                }
-                guard isLast else { return }
-                let index = try switchExternalServices(bridge)
-                guard isImport else { return }
-                claim.note.catalogIndex = index
-                claim.note.skippedNodes = Array(try bridge.use(\.skippedNodes).prefix(CopyLimits.skippedNodesMax))
-            }
+            target.carryAlong = carrier(claim, tokens, bridge)
             var copier = Copier(from: source, to: target, fence: fence, goal: .follow)
             let end = try run.run(&copier)
             for notice in fence.notices { say("warning: " + notice) }
@@ -81,8 +58,56 @@
             let code = end.report(
                 output, summary: summary + ", equal to \(end.sourceName)'s at index \(output.index).",
                 skips: skipped > 0, by: tool)
-            try endBridge(bridge, run, tokens)
-            return code
+            return try endBridge(bridge, run, tokens) ?? code
+        }
+
+        /// Returns what each step does besides copying keys.
+        private func carrier(_ claim: MoveClaim, _ tokens: ConsulTokens, _ bridge: BridgeThread)
+            -> (_ now: UInt64, _ isLast: Bool) throws(CopyFailure) -> Void
+        {
+            var (hasBegun, comparedUntil) = (false, UInt64(0))
+            return { now, isLast throws(CopyFailure) in
+                try bridge.check()
+                if isImport {
+                    if tool.parsed[ToolDeclaration.allowsLookups] { claim.note.allowsLookups = true }
+                    try tokens.carryIn(now: now, isLast: isLast)
+                } else {
+                    if !hasBegun || isLast { try tokens.carryRevocationsBack() }
+                    if now >= comparedUntil, claim.move.stage == .copying {
+                        if let text = try complaint(about: tokens) {
+                            throw hasBegun ? .unavailable(text) : .refused(text)
+                        }
+                        comparedUntil = now + Self.revocationsMilliseconds
+                    }
+                }
+                if !hasBegun {
+                    // Whoever replaces Concord's keys replaces its external services too.
+                    let index = isImport ? (claim.note.hasOverwritten == true ? .max : 0) : claim.note.catalogIndex ?? 0
+                    try bridge.use { [skipped = isImport ? [] : claim.note.skippedNodes ?? []] in
+                        $0.adoptedIndex = index
+                        $0.spare(skipped)
+                    }
+                    bridge.begin()
+                    hasBegun = true
+                }
+                guard isLast else { return }
+                let index = try switchExternalServices(bridge)
+                guard isImport else { return }
+                claim.note.catalogIndex = index
+                claim.note.skippedNodes = Array(try bridge.use(\.skippedNodes).prefix(CopyLimits.notedNamesMax))
+            }
+        }
+
+        /// - Returns: `nil` unless the move would give tokens back what Concord has taken from them.
+        private func complaint(about tokens: ConsulTokens) throws(CopyFailure) -> String? {
+            let wider = try tokens.widerInConsul()
+            guard !wider.isEmpty, !tool.parsed[ToolDeclaration.allowsWiderTokens] else {
+                wider.forEach(tokens.warn)
+                return nil
+            }
+            return "Consul allows more than Concord does: " + wider.prefix(20).joined(separator: "; ")
+                + (wider.count > 20 ? "; and \(wider.count - 20) more" : "")
+                + ". Narrow or delete these tokens in Consul, or use --allow-wider-tokens"
         }
 
         /// - Returns: the move, if it has finished before.
@@ -103,8 +128,14 @@
                     )
                 }
             }
-            guard let earlier = try claim.findEarlier(), earlier.stage == .finished else { return nil }
-            return try ConsulSource(consul).isOrigin(of: earlier) ? earlier : nil
+            let earlier = try claim.findEarlier()
+            if let earlier, earlier.stage == .finished, try ConsulSource(consul).isOrigin(of: earlier) {
+                return earlier
+            }
+            if isImport, MoveNote(of: earlier).tokensIndex == nil, let text = try complaint(about: tokens) {
+                throw .refused(text)
+            }
+            return nil
         }
 
         /// Copies the external services for the last time.
@@ -137,35 +168,26 @@
             say("The keys are in Consul already.")
             try? bridge.use { $0.hasConsulKeys = true }
             if tool.followsSource { bridge.begin() }
-            try endBridge(bridge, run, tokens)
-            return .success
+            return try endBridge(bridge, run, tokens) ?? .success
         }
 
-        /// On the way back, the machines move after the keys.
-        private func endBridge(_ bridge: BridgeThread, _ run: CopyRun, _ tokens: ConsulTokens) throws(ConcordError) {
-            if !isImport {
+        /// - Returns: the exit code, if there is a new fault.
+        private func endBridge(_ bridge: BridgeThread, _ run: CopyRun, _ tokens: ConsulTokens) throws(ConcordError)
+            -> ExitCode?
+        {
+            var code: ExitCode?
+            if isImport {
+                awaitStragglers(bridge)
+            } else {
                 try run.retrying(tokens.carryRevocationsBack)
+                if tool.followsSource { try awaitMachines(bridge, run, tokens) }
+                code = try run.retrying { () throws(CopyFailure) in try complaint(about: tokens) }
+                    .map { tool.fail(Tool.sanitized($0), code: .partial) }
                 guard tool.followsSource else {
-                    return say("To take machines back one at a time, run this again with --follow.")
-                }
-                try run.retrying { () throws(CopyFailure) in try bridge.use { $0.hasConsulKeys = true } }
-                var (shown, tokensAt) = ([String]?.none, bridge.now)
-                while shown?.isEmpty != true {
-                    Thread.sleep(forTimeInterval: 0.5)
-                    let remaining = try run.retrying { () throws(CopyFailure) in try bridge.use(\.remaining) }
-                    if remaining.isEmpty || bridge.now >= tokensAt, (try? tokens.carryRevocationsBack()) != nil {
-                        tokensAt = bridge.now + Self.revocationsMilliseconds
-                    }
-                    guard bridge.hasSucceeded, remaining != shown else { continue }
-                    shown = remaining
-                    guard !remaining.isEmpty else { continue }
-                    let more = remaining.count > 10 ? " and \(remaining.count - 10) more" : ""
-                    say(
-                        "Bridging the catalogs while these are on Concord: \(remaining.prefix(10).joined(separator: ", "))\(more)."
-                    )
+                    say("To take machines back one at a time, run this again with --follow.")
+                    return code
                 }
             }
-            if isImport { awaitStragglers(bridge) }
             bridge.stop()
             do {
                 try run.retrying { () throws(CopyFailure) in
@@ -173,6 +195,29 @@
                 }
             } catch {
                 say("warning: what the bridge has registered is left to expire: \(error.detail)")
+            }
+            return code
+        }
+
+        /// On the way back, the machines move after the keys.
+        private func awaitMachines(_ bridge: BridgeThread, _ run: CopyRun, _ tokens: ConsulTokens) throws(ConcordError)
+        {
+            try run.retrying { () throws(CopyFailure) in try bridge.use { $0.hasConsulKeys = true } }
+            var (shown, tokensAt) = ([String]?.none, bridge.now)
+            while shown?.isEmpty != true {
+                Thread.sleep(forTimeInterval: 0.5)
+                let remaining = try run.retrying { () throws(CopyFailure) in try bridge.use(\.remaining) }
+                if remaining.isEmpty || bridge.now >= tokensAt, (try? tokens.carryRevocationsBack()) != nil {
+                    tokensAt = bridge.now + Self.revocationsMilliseconds
+                    (try? tokens.widerInConsul())?.forEach(tokens.warn)
+                }
+                guard bridge.hasSucceeded, remaining != shown else { continue }
+                shown = remaining
+                guard !remaining.isEmpty else { continue }
+                let more = remaining.count > 10 ? " and \(remaining.count - 10) more" : ""
+                say(
+                    "Bridging the catalogs while these are on Concord: \(remaining.prefix(10).joined(separator: ", "))\(more)."
+                )
             }
         }
 

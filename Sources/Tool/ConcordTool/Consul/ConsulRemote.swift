@@ -17,6 +17,7 @@
         private let transport: any ConcordTransport
         private let token: String?
         private var turn = 0
+        private var hasSucceeded = false
 
         /// - Parameter token: Consul's. Concord's transport adds its own.
         init(isConcord: Bool, endpoints: [ConcordEndpoint], transport: any ConcordTransport, token: String?) {
@@ -37,9 +38,14 @@
                 case .success(let reply):
                     let index = reply.header("X-Consul-Index").flatMap { UInt64($0) } ?? 0
                     let response = ConsulResponse(status: reply.status, index: index, body: reply.body)
+                    hasSucceeded = hasSucceeded || reply.status == 200
+                    // A server of Consul that is just starting knows no token yet.
+                    let isStarting =
+                        hasSucceeded && !isConcord && reply.status == 403 && !requests[0].target.hasPrefix("acl/token/")
+                        && response.complaint.contains("ACL not found")
                     guard
                         reply.status > 500 && reply.status != 507 || reply.status == 429
-                            || reply.status == 500 && Self.isOutage(response)
+                            || reply.status == 500 && Self.isOutage(response) || isStarting
                     else { return response }
                     reason = response.complaint
                 case .failure(let failure): reason = failure.reason

@@ -144,12 +144,14 @@
             var gaps = 0
             var lineAt: ContinuousClock.Instant
             var waitAt: ContinuousClock.Instant
+            var forcedWaitAt: ContinuousClock.Instant
             var closure: SourceClosure?
             var failureAt: ContinuousClock.Instant
 
             init(start: ContinuousClock.Instant) {
                 lineAt = start + CopyRun.reportInterval
                 waitAt = start
+                forcedWaitAt = start
                 failureAt = start
             }
         }
@@ -199,6 +201,12 @@
                     )
                 case nil: say("\(sourceName) has been written to again.")
                 }
+            }
+            if goal == .force, .now >= report.forcedWaitAt,
+                let holder = progress.holders.first(where: { $0.fate == .isAwaited })
+            {
+                report.forcedWaitAt = .now + CopyRun.reportInterval
+                say("Waiting, since \(holder.text). \(sourceName) serves meanwhile.")
             }
             let isWaiting = !progress.holders.isEmpty || progress.quietInMilliseconds > 0
             guard goal == .finish, progress.closure == nil, isWaiting, .now >= report.waitAt else { return }

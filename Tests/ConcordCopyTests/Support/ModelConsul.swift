@@ -168,6 +168,7 @@ final class ModelConsul: ModelServer {
             return response(
                 .array(sessions.sorted { $0.key < $1.key }.map { Self.json(of: $1, id: $0) }),
                 index: hasHadSessions ? index : 1)
+        case "concord/move": return response(["HasLockDelays": .bool(lockDelays.values.contains { $0 > now })])
         case "session/create":
             func milliseconds(_ name: String) -> UInt64 { UInt64((body[name].string ?? []).dropLast(2).asText) ?? 0 }
             let id = "copy-\(index)"

@@ -375,7 +375,7 @@ def monitored() -> None:
         expect([machine], name, [machine.host])
     machine.web.kill()
     expect([machine], "shop", [])
-    once(estate, "export-consul", "--force", code=0)
+    once(estate, "export-consul", "--force", code=3)
     equal([one["Definition"].get("HTTP") for one in estate.call("GET", "health/checks/shop")],
           [f"http://{machine.host}:{WEB_PORT}/"], "the definitions in Consul")
 

@@ -146,3 +146,8 @@ extension Tree {
         store(delay, attributes: attributes, change)
     }
 }
+
+extension StateMachine {
+    /// Whether any of Consul's keys is in a lock delay.
+    package var hasLockDelays: Bool { tree.lockDelays.nodes > 0 }
+}

@@ -12,7 +12,10 @@ extension ConsulCall {
     var isOfMove: Bool { moveRun != nil }
 
     func describePassage() {
-        afterBarrier { [self] state throws(ConsulReply) in respond(ConsulReply.ok.naming(state.moves.ofConsul)) }
+        afterBarrier { [self] state throws(ConsulReply) in
+            let reply = isOfMove ? ConsulReply(["HasLockDelays": .bool(state.hasLockDelays)] as GoJSON) : .ok
+            respond(reply.naming(state.moves.ofConsul))
+        }
     }
 
     /// Ends a call that this cluster must not serve now.

@@ -25,7 +25,7 @@ package final class ConsulFence: SourceFence {
     private var listedAt: UInt64?
     /// What `ConsulSource.lockChanges` was then.
     private var lockChanges = 0
-    /// A session that had ended before the first listing may have left a lock delay until then. No API shows those.
+    /// A session that had ended before the first listing may have left a lock delay until then.
     private var blindUntil: UInt64?
     private var drainedAt: UInt64?
     private var now: UInt64 = 0
@@ -157,8 +157,13 @@ package final class ConsulFence: SourceFence {
     private func list() throws(CopyFailure) {
         let response = try remote.response(to: .get("session/list"))
         let listed = try remote.json(in: response).elements
-        // The index is 1 until the first session.
-        blindUntil = blindUntil ?? (response.index > 1 ? now + ConsulLimits.lockDelayMillisecondsMax : 0)
+        if now < blindUntil ?? .max {
+            // Consul's index is 1 until its first session.
+            let mayHaveDelays =
+                remote.isConcord
+                ? try remote.json(for: .get("concord/move"))["HasLockDelays"].isTrue : response.index > 1
+            blindUntil = mayHaveDelays ? blindUntil ?? now + ConsulLimits.lockDelayMillisecondsMax : 0
+        }
         lockChanges = source.lockChanges
         var held: [String: [Key]] = [:]
         if !listed.isEmpty {

@@ -46,6 +46,21 @@ import Testing
 
     private static let sizes = [1, 40, SightingLimits.usersMax + 10]
 
+    @Test(arguments: [0, 2000] as [UInt64])
+    func `a refusal that another member reports late stays gone, and a new one counts`(ago: UInt64) {
+        var fleet = Fleet(of: 1)
+        fleet.run(seconds: 10)
+        fleet.rotate(to: 2, overlap: 0)
+        fleet.run(seconds: 10)
+        #expect(fleet.lockedOut == [0])
+        let arrival = TokenSighting(from: Array("0".utf8), digest: [UInt8](), .gone, at: fleet.clock)
+        let changes = [fleet.users.add(arrival), fleet.users.add(arrival)]
+        fleet.show(1, from: 0, ago: ago)
+        #expect(changes == [true, false] && fleet.lockedOut == [] && fleet.users.troubledAt == nil)
+        fleet.run(seconds: 5)
+        #expect(fleet.lockedOut == [0])
+    }
+
     @Test(arguments: sizes) func `a steady fleet of any size causes a write in ten minutes`(_ count: Int) {
         var fleet = Fleet(of: count)
         fleet.run(seconds: 1800, round: 200)

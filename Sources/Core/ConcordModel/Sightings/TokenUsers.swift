@@ -7,7 +7,7 @@ package struct TokenSighting: Equatable, Sendable {
         case current = 1
         case old = 2
         case refused = 3
-        /// What the address has shown until then no longer counts. No record keeps this.
+        /// What the address has shown until then no longer counts, even if another member reports it later.
         case gone = 4
     }
 
@@ -27,6 +27,7 @@ package struct TokenSighting: Equatable, Sendable {
     }
 
     package var isRepeated: Bool { since < at }
+    package var isTrouble: Bool { standing == .old || standing == .refused }
 
     static func mark(of digest: some Collection<UInt8>) -> UInt32 {
         digest.prefix(4).reduce(0) { $0 << 8 | UInt32($1) }
@@ -60,7 +61,7 @@ package struct TokenUsers: Equatable, Sendable {
     private var marks: [UInt32] = []
 
     /// Whether there may be users for which there was no room.
-    package var isCrowded: Bool { sightings.count >= SightingLimits.usersMax }
+    package var isCrowded: Bool { sightings.count { $0.standing != .gone } >= SightingLimits.usersMax }
 
     package init() {}
 
@@ -68,9 +69,12 @@ package struct TokenUsers: Equatable, Sendable {
     /// - Returns: whether anything has changed.
     @discardableResult package mutating func add(_ seen: TokenSighting) -> Bool {
         guard seen.standing != .gone else {
-            let count = sightings.count
-            sightings.removeAll { $0.address == seen.address && $0.standing != .current && $0.at <= seen.at }
-            return sightings.count < count
+            let isOver = { (one: TokenSighting) in
+                one.address == seen.address && one.standing != .current && one.at <= seen.at
+            }
+            guard sightings.contains(where: { isOver($0) && $0.isTrouble }) else { return false }
+            sightings = sightings.filter { !isOver($0) } + [seen]
+            return true
         }
         var isNoted = note(seen)
         if seen.standing != .refused, !marks.contains(seen.mark) {
@@ -96,7 +100,9 @@ package struct TokenUsers: Equatable, Sendable {
         // Anybody can be refused, so that counts only for an address or a secret that has worked.
         guard !isRefused || !own.isEmpty || marks.contains(seen.mark) else { return false }
         // Members report in any order.
-        guard !own.contains(where: { sightings[$0].since > seen.at }) else { return false }
+        guard !own.contains(where: { sightings[$0].since > seen.at }),
+            !seen.isTrouble || !own.contains(where: { sightings[$0].standing == .gone && sightings[$0].at == seen.at })
+        else { return false }
         let same = own.filter { sightings[$0].mark == seen.mark || isRefused && sightings[$0].standing == .refused }
         if let known = same.first(where: { sightings[$0].standing == seen.standing }) {
             let pause = seen.standing == .current ? SightingLimits.useMilliseconds : SightingLimits.troubleMilliseconds
@@ -109,7 +115,7 @@ package struct TokenUsers: Equatable, Sendable {
         }
         // The first use of the present secret shows that the address has followed.
         for replaced in (seen.standing == .current ? own : same).reversed() { sightings.remove(at: replaced) }
-        guard !isCrowded || makeRoom(for: seen) else { return false }
+        guard sightings.count < SightingLimits.usersMax || makeRoom(for: seen) else { return false }
         sightings.append(seen)
         return true
     }
@@ -123,7 +129,8 @@ package struct TokenUsers: Equatable, Sendable {
                     || seen.at.reduced(by: sightings[$0].at) >= SightingLimits.placeMilliseconds)
                 || seen.standing != .current && sightings[$0].standing == .current
         }
-        guard let oldest = spare.min(by: { sightings[$0].at < sightings[$1].at }) else { return false }
+        let gone = sightings.firstIndex { $0.standing == .gone }
+        guard let oldest = gone ?? spare.min(by: { sightings[$0].at < sightings[$1].at }) else { return false }
         sightings.remove(at: oldest)
         return true
     }
@@ -132,7 +139,9 @@ package struct TokenUsers: Equatable, Sendable {
     package func behind(_ token: AccessToken, clock: UInt64) -> [TokenSighting] {
         guard clock < token.previousRefusedAt ?? 0, token.proof != .digest(token.previousDigest) else { return [] }
         let previous = TokenSighting.mark(of: token.previousDigest)
-        return sightings.filter { $0.mark == previous && $0.standing != .refused && !hasFollowed($0, clock: clock) }
+        return sightings.filter {
+            $0.mark == previous && [.current, .old].contains($0.standing) && !hasFollowed($0, clock: clock)
+        }
     }
 
     /// Those who have been refused lately, and would be again.
@@ -156,7 +165,7 @@ package struct TokenUsers: Equatable, Sendable {
     }
 
     /// The latest time at which a known user has shown an old or a refused secret.
-    package var troubledAt: UInt64? { sightings.filter { $0.standing != .current }.map(\.at).max() }
+    package var troubledAt: UInt64? { sightings.filter(\.isTrouble).map(\.at).max() }
 
     package func encode(into writer: inout ByteWriter) {
         for time in [usedAt, oldUsedAt, refusedAt] { writer.write(time) }

@@ -28,7 +28,7 @@ extension StateMachine {
         let latest = Dictionary(machines.map { ($0.machine.address, $0) }) { $0.changedAt < $1.changedAt ? $1 : $0 }
         return troubled.flatMap { id in
             sightings.users(of: id).sightings.compactMap { seen -> SightingOperation.Shown? in
-                guard seen.standing != .current, let stored = latest[seen.address], seen.at <= stored.changedAt,
+                guard seen.isTrouble, let stored = latest[seen.address], seen.at <= stored.changedAt,
                     stored.lease == nil ? stored.departure == .left : seen.standing == .refused
                 else { return nil }
                 return .init(id, TokenSighting(from: seen.address, digest: [UInt8](), .gone, at: stored.changedAt))

@@ -48,6 +48,11 @@ RUN set -eu; \
     strip -o /programs/concordd "$built/concordd"; \
     strip -o /programs/concord "$built/concord"
 
+COPY LICENSE /licences/copyright
+RUN for name in libssl-dev libnghttp2-dev libmimalloc-dev zlib1g-dev; do \
+        cp "/usr/share/doc/$name/copyright" "/licences/copyright.$name" || exit; \
+    done
+
 ARG COMMIT=
 COPY docker/stamp ./
 RUN bash stamp /programs/concordd "$COMMIT"
@@ -68,6 +73,7 @@ COPY --from=build /lib*.so.* /usr/lib/
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /usr/lib/ssl/cert.pem
 # Members work out the times of scheduled jobs from these files.
 COPY --from=build /usr/share/zoneinfo /usr/share/zoneinfo
+COPY --from=build /licences/ /usr/share/doc/concord/
 COPY --chmod=0755 docker/health /usr/local/bin/concord-health
 COPY --chmod=0755 docker/backup /usr/local/bin/concord-backup
 

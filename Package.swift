@@ -207,7 +207,7 @@ let package = Package(
             "ConcordGateway",
             [
                 "ConcordAPI", "ConcordHTTP", "ConcordReplica", "ConcordState", "ConcordRaft", "ConcordModel",
-                "ConcordBytes", "ConcordCalendar",
+                "ConcordBytes", "ConcordCalendar", "ConcordText",
             ]),
         module("ConcordHTTP", ["ConcordBytes", "ConcordText"]),
         module("ConcordHTTP2", ["CConcordHTTP2", "ConcordBytes"]),

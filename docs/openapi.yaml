@@ -2725,7 +2725,66 @@ paths:
     delete:
       tags: [access]
       operationId: deleteRole
-      summary: Delete a role that no token has
+      summary: Delete a role that no token or login rule has
+      parameters:
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
+        - $ref: "#/components/parameters/idempotencyKey"
+        - $ref: "#/components/parameters/client"
+      responses: *accessChange200
+  /v1/auth/login-rules:
+    get:
+      tags: [access]
+      operationId: listLoginRules
+      summary: List the rules by which workloads log in
+      parameters:
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
+      responses:
+        "200":
+          description: The current state.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/LoginRuleList"}
+        "400": {$ref: "#/components/responses/InvalidRequest"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "408": {$ref: "#/components/responses/Timeout"}
+        "409": {$ref: "#/components/responses/OtherCluster"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+  /v1/auth/login-rules/{name}:
+    parameters:
+      - {name: name, in: path, required: true, schema: {type: string, pattern: "^[A-Za-z0-9][A-Za-z0-9._-]{0,23}$"}, example: billing}
+    put:
+      tags: [access]
+      operationId: setLoginRule
+      summary: Create or replace a login rule
+      description: Another issuer, audience or claim ends the rule's logins. New roles apply to them at once.
+      parameters:
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/cluster"
+        - $ref: "#/components/parameters/successor"
+        - $ref: "#/components/parameters/idempotencyKey"
+        - $ref: "#/components/parameters/client"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/LoginRuleRequest"}
+            example:
+              issuer: https://issuer.example
+              audience: concord
+              claims: {sub: "system:serviceaccount:shop:billing"}
+              roles: [billing]
+              keys_url: https://issuer.example/keys
+      responses: *accessChange200
+    delete:
+      tags: [access]
+      operationId: deleteLoginRule
+      summary: Delete a login rule, and end its logins
       parameters:
         - $ref: "#/components/parameters/timeout"
         - $ref: "#/components/parameters/cluster"
@@ -5085,6 +5144,39 @@ components:
       properties:
         roles: {type: array, items: {$ref: "#/components/schemas/Role"}}
         next: {$ref: "#/components/schemas/AccessName"}
+    LoginRuleRequest:
+      type: object
+      required: [audience, claims, roles]
+      additionalProperties: false
+      properties:
+        issuer: {type: string, minLength: 1, maxLength: 512, description: "The tokens' `iss`. Without it, they must have none."}
+        audience: {type: string, minLength: 1, maxLength: 512, description: "A value of their `aud`."}
+        claims:
+          type: object
+          minProperties: 1
+          maxProperties: 16
+          additionalProperties: {type: string, minLength: 1, maxLength: 512}
+          description: A name may be a JSON pointer, and a value may end with `*`.
+        roles: {type: array, minItems: 1, maxItems: 16, items: {$ref: "#/components/schemas/AccessName"}}
+        keys: {type: array, items: {type: object}, description: The issuer's public keys as JSON Web Keys.}
+        keys_url: {type: string, minLength: 1, maxLength: 512, description: "Where the members read a set of those, in place of `keys`."}
+        keys_ca: {type: string, maxLength: 8192, description: "The authorities for that URL in PEM, in place of the system's."}
+    LoginRule:
+      type: object
+      required: [name, audience, claims, roles, key_ids]
+      properties:
+        name: {type: string}
+        issuer: {type: string}
+        audience: {type: string}
+        claims: {type: object, additionalProperties: {type: string}}
+        roles: {type: array, items: {$ref: "#/components/schemas/AccessName"}}
+        keys_url: {type: string}
+        key_ids: {type: array, items: {type: string}, description: Those of the keys that the cluster has now.}
+    LoginRuleList:
+      type: object
+      required: [rules]
+      properties:
+        rules: {type: array, items: {$ref: "#/components/schemas/LoginRule"}}
     TokenRequest:
       type: object
       required: [roles]

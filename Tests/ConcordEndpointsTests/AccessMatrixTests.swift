@@ -131,6 +131,10 @@ import Testing
         "PUT /v1/moves": [#" {"id":"1","run":"1","direction":"in","stage":"copying","prefixes":["/m/"]}"#],
         "GET /v1/snapshot": ["", "?consistency=local"],
         "PUT /v1/auth/roles/{name}": [#" {"rights":[]}"#],
+        "PUT /v1/auth/login-rules/{name}": [
+            #" {"audience":"a","claims":{"sub":"*"},"roles":["admin"],"keys_url":"https://h/k"}"#
+        ],
+        "DELETE /v1/auth/login-rules/{name}": [Sample("", status: 404)],
         "PUT /v1/auth/tokens/{id}": [#"-new {"roles":["admin"]}"#],
         "PATCH /v1/auth/tokens/{id}": [#" {"ttl":"1h"}"#],
     ]
@@ -140,7 +144,7 @@ import Testing
         "GET /v1/leases", "GET /v1/leases/{id}", "DELETE /v1/leases/{id}", "POST /v1/leases/{id}/keepalive",
         "POST /v1/leases/{id}/evict",
         "DELETE /v1/topics/{name}", "GET /v1/cluster", "GET /v1/cluster/settings", "GET /v1/status", "GET /metrics",
-        "GET /v1/quotas", "GET /v1/doctor", "GET /v1/activity", "GET /v1/moves",
+        "GET /v1/quotas", "GET /v1/doctor", "GET /v1/activity", "GET /v1/moves", "GET /v1/auth/login-rules",
         "GET /v1/auth/roles", "GET /v1/auth/roles/{name}", "DELETE /v1/auth/roles/{name}", "GET /v1/auth/tokens",
         "GET /v1/auth/tokens/{id}", "DELETE /v1/auth/tokens/{id}", "POST /v1/auth/tokens/{id}/rotate",
     ]

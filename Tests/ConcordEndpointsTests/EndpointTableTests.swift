@@ -41,6 +41,8 @@ import Testing
             return ("PUT \(path)?lease=\(EndpointTableTests.lease)", "{\"draining\":true}")
         case (.put, "/v1/services/{name}/{instance}/checks/{check}"): return ("PUT \(path)", #"{"status":"passing"}"#)
         case (.put, "/v1/auth/roles/{name}"): return ("PUT \(path)", #"{"rights":[]}"#)
+        case (.put, "/v1/auth/login-rules/{name}"):
+            return ("PUT \(path)", #"{"audience":"a","claims":{"sub":"*"},"roles":["admin"],"keys_url":"https://h/k"}"#)
         case (.put, "/v1/auth/tokens/{id}"): return ("PUT \(path)", #"{"roles":["r"],"certificate":"c"}"#)
         case (.patch, "/v1/auth/tokens/{id}"): return ("PATCH \(path)", #"{"ttl":"1h"}"#)
         case (.post, "/v1/auth/tokens/{id}/rotate"), (.post, "/v1/auth/init"):

@@ -88,7 +88,7 @@ import Testing
             ), ("register extended checks", .service(.registerWithHealth(instance, extendedRegistration))),
             ("register an extended check through an agent", .consul(.register(extendedThroughAgent))),
         ] + MachineGoldenTests.operationsOfWitnesses + SightingGoldenTests.operations + [MachineGoldenTests.retraction]
-        + MoveGoldenTests.operations
+        + MoveGoldenTests.operations + LoginGoldenTests.operations
 
     private static let extendedThroughAgent: ConsulRegistration = {
         var registration = ConsulRegistration(node: [0x4E])

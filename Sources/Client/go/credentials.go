@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-var tokenForm = regexp.MustCompile(`^concord_[A-Za-z0-9][A-Za-z0-9._:@-]{0,63}_[0-9a-fA-F]{64}$`)
+var tokenForm = regexp.MustCompile(`^(concord_[A-Za-z0-9][A-Za-z0-9._:@-]{0,63}_[0-9a-fA-F]{64}|e[wy][\w-]{10,}\.[\w-]+\.[\w-]*)$`)
 
 // A tokenSource has the current access token, which is empty if there is none.
 type tokenSource struct {
@@ -88,7 +88,7 @@ func readToken(path string) (string, *Error) {
 func parseToken(text, source string) (string, *Error) {
 	token := strings.TrimSpace(strings.TrimPrefix(text, "\uFEFF"))
 	if len(text) > tokenFileBytesMax || !tokenForm.MatchString(token) {
-		return "", invalid("%s must hold one token and nothing else, in UTF-8: concord_, an id, _ and 64 hexadecimal digits", source)
+		return "", invalid("%s must hold one token and nothing else, in UTF-8: concord_, an id, _ and 64 hexadecimal digits, or a JSON Web Token", source)
 	}
 	return token, nil
 }

@@ -39,7 +39,7 @@ const (
 	lookupPatience = 100 * time.Millisecond
 	// A replaced token file may go unnoticed this long while the old token still works.
 	tokenRereadInterval = 10 * time.Second
-	tokenFileBytesMax   = 4096
+	tokenFileBytesMax   = 8192
 	// Further messages are dropped while the logger is this far behind, and debug messages from half as far.
 	logBacklogMax = 1000
 )

@@ -15,7 +15,7 @@ final class ConsulCall {
     let request: HTTPRequest
     let target: ConsulTarget
     let exchange: HTTPExchange
-    let principal: Principal
+    var principal: Principal
     /// Set if an agent has passed the request on.
     let machine: MachineHeader?
     /// Set if the copy of a move has sent the request.
@@ -58,8 +58,11 @@ final class ConsulCall {
     deinit { frontEnd.callsCount -= 1 }
 
     static func token(of request: HTTPRequest, _ target: ConsulTarget) -> Principal? {
-        let shown = [target["token"]?[...], request.headers.first("x-consul-token")].compactMap { $0 }
-        return shown.first { !$0.isEmpty }.map(TokenText.principal(ofConsul:))
+        tokenText(of: request, target).map(TokenText.principal(ofConsul:))
+    }
+
+    static func tokenText(of request: HTTPRequest, _ target: ConsulTarget) -> ArraySlice<UInt8>? {
+        [target["token"]?[...], request.headers.first("x-consul-token")].compactMap { $0 }.first { !$0.isEmpty }
     }
 
     var gateway: Gateway { frontEnd.gateway }
@@ -90,7 +93,9 @@ final class ConsulCall {
     /// Whether this member's state will do while there is no leader.
     var allowsStale: Bool { target.has("stale") && !gateway.member.access.isCatchingUp }
 
-    func start() {
+    func start() { if principal.kind != .invalid || !awaitsLogin() { begin() } }
+
+    func begin() {
         gateway.attribute(exchange.channel, to: principal)
         gateway.count(on: exchange.channel) { (principal, subject) }
         attempt { () throws(ConsulReply) in

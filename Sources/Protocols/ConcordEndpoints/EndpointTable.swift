@@ -33,7 +33,7 @@ enum Resource: UInt8, Sendable {
     case machines, machine, departure
     case backupJob
     case moves
-    case identity, accessInit, roles, role, tokens, token, rotation
+    case identity, accessInit, roles, role, tokens, token, rotation, loginRules, loginRule
     case transaction
     case nodeImport
     case undo, undoRoom
@@ -85,6 +85,8 @@ enum Resource: UInt8, Sendable {
         case .role: "/v1/auth/roles/{name}"
         case .tokens: "/v1/auth/tokens"
         case .token: "/v1/auth/tokens/{id}"
+        case .loginRules: "/v1/auth/login-rules"
+        case .loginRule: "/v1/auth/login-rules/{name}"
         case .rotation: "/v1/auth/tokens/{id}/rotate"
         case .transaction: "/v1/txn"
         case .nodeImport: "/v1/import"
@@ -346,6 +348,9 @@ struct Endpoint: Sendable {
         Endpoint(.patch, .token, .changeAccess, .inState(.auth, .admin), [.timeout]),
         Endpoint(.delete, .token, .removeAccess, .inState(.auth, .admin), [.timeout]),
         Endpoint(.post, .rotation, .changeAccess, .inState(.auth, .admin), [.timeout]),
+        Endpoint(.get, .loginRules, .readAccess, .inState(.auth, .read), [.timeout]),
+        Endpoint(.put, .loginRule, .changeAccess, .inState(.auth, .admin), [.timeout]),
+        Endpoint(.delete, .loginRule, .removeAccess, .inState(.auth, .admin), [.timeout]),
         Endpoint(.post, .schedule, .startRun, .inState(.locks, .write), [.timeout]),
         Endpoint(.patch, .schedule, .finishRun, .inState(.locks, .write), [.timeout]),
         Endpoint(.delete, .schedule, .forgetSchedule, .inState(.locks, .admin), [.timeout]),

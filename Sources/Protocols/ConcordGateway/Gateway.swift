@@ -17,12 +17,14 @@ package final class Gateway {
         package var compression: HTTPCompression?
         /// The memory of the process. The exact figure takes long, because the allocator first gives back what is free.
         package var residentBytes: (_ isExact: Bool) -> Int
+        package var logins: LoginEnvironment
 
         package init(
             nanoseconds: @escaping () -> UInt64, randomBytes: @escaping (Int) -> [UInt8],
             compression: HTTPCompression? = nil, zones: ZoneDatabase = ZoneDatabase(),
-            residentBytes: @escaping (Bool) -> Int = { _ in 0 }
+            residentBytes: @escaping (Bool) -> Int = { _ in 0 }, logins: LoginEnvironment = LoginEnvironment()
         ) {
+            self.logins = logins
             self.residentBytes = residentBytes
             self.compression = compression
             self.zones = zones
@@ -53,6 +55,8 @@ package final class Gateway {
     package var requests: [ReplicaRequest] = []
     package var abandoned: [RequestID] = []
     package var jobs: [Job] = []
+    /// Those that wait for another machine, and so need a thread of their own.
+    package var networkJobs: [Job] = []
     package var notices: [GatewayNotice] = []
 
     /// Returns a copy of the replica, for the rare request that reports on it. `Member` sets it.
@@ -82,6 +86,7 @@ package final class Gateway {
     let copies = CopyTable()
     var nextMemoryScan: UInt64 = 0
     package private(set) lazy var responses = ResponseQueue(self)
+    package private(set) lazy var logins = LoginDesk(self)
     /// Whether `responses` has any, so that most turns need not ask it.
     var hasWaitingResponses = false
 
@@ -108,6 +113,7 @@ package final class Gateway {
         tickets = TicketTable()
         for entry in copies.entries.elements { entry.revoke() }
         jobs = []
+        networkJobs = []
     }
 
     // MARK: A turn

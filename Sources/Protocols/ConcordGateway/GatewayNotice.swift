@@ -8,6 +8,9 @@ package enum GatewayNotice: Sendable {
     case clientDropped(event: StaticString, address: String, reason: String)
     /// Many frameworks swallow this error, and their service is then missing without a word.
     case registrationRefused(address: String, reason: String)
+    case loginRefused(address: String, reason: String)
+    /// The keys of a login rule could not be read.
+    case issuerSilent(url: String, reason: String)
     /// - Parameter abortReason: `nil` if the whole backup was sent.
     case backupEnded(bytes: UInt64, milliseconds: UInt64, abortReason: String?)
 }
@@ -28,8 +31,12 @@ package struct AuditEntry: Sendable {
     package var details: [String] = []
 
     package init(principal: Principal, on channel: Channel, method: String, path: String) {
+        self.init(principal: principal, from: channel.origin.address, method: method, path: path)
+    }
+
+    init(principal: Principal, from address: String?, method: String, path: String) {
         self.principal = principal
-        address = channel.origin.address
+        self.address = address
         self.method = method
         self.path = path
     }

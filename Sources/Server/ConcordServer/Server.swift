@@ -239,7 +239,8 @@ package enum Server {
             environment: .init(
                 nanoseconds: SystemClock.monotonicNanoseconds, randomBytes: SystemRandom.bytes,
                 compression: HTTPCompression(gzip: Zlib.gzip),
-                zones: ZoneDatabase(ZoneCache().zone), residentBytes: ProcessEnvironment.residentBytes(isExact:)),
+                zones: ZoneDatabase(ZoneCache().zone), residentBytes: ProcessEnvironment.residentBytes(isExact:),
+                logins: .system),
             requiresTokens: configuration.requiresTokens, now: start.now)
         var credentials = PeerCredentials(
             identity: member.withReplica { $0.identity }, secret: configuration.secret,

@@ -177,6 +177,7 @@ package struct Tool: Sendable {
         case "tls": issueCertificates()
         case "token": try await token()
         case "role": try await role()
+        case "login-rule": try await loginRule()
         case "snapshot": try await snapshot()
         case "watch": try await watch()
         case "locks": try await manageLocks()

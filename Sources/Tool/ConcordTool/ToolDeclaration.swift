@@ -97,7 +97,7 @@ package enum ToolDeclaration {
             elect, semaphore, guardPath, guards, lease, service, machines, status, doctor, top, usage, quota, settings,
             member, leader, snapshot, importFiles, importEtcd, importZooKeeper, importConsul, exportFiles, exportEtcd,
             exportZooKeeper, exportConsul, moves, tls,
-            AccessDeclaration.token, AccessDeclaration.role, completion,
+            AccessDeclaration.token, AccessDeclaration.role, LoginRuleDeclaration.command, completion,
         ],
         advice: [
             "set": "put", "create": "put", "write": "put", "del": "rm", "delete": "rm", "remove": "rm", "list": "ls",

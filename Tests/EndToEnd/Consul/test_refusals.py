@@ -36,7 +36,7 @@ def check_routes(members: Members) -> None:
         "datacenter": ["GET kv/key?dc=west", "PUT kv/key?dc=west", "GET health/service/web?dc=west",
                        "PUT session/create?dc=west"],
         "namespace": ["GET namespaces", "PUT kv/key?ns=team", "GET catalog/services?ns=team"],
-        "ACL": ["PUT acl/bootstrap", "GET acl/tokens", "PUT acl/policy", "POST acl/login"],
+        "ACL": ["PUT acl/bootstrap", "GET acl/tokens", "PUT acl/policy", "PUT acl/auth-method"],
         "prepared quer": ["GET query", "POST query", "GET query/web/execute"],
         "event": ["PUT event/fire/deploy", "GET event/list"],
         "coordinate": ["GET coordinate/nodes", "PUT coordinate/update"],

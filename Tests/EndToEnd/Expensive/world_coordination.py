@@ -139,6 +139,10 @@ class Access(World):
         self.roles, self.count = state.amount("other roles", 950), state.amount("tokens", 9900)
         self.server.load(self.role(state, n) for n in range(self.roles))
         self.server.load((self.token(state, n) for n in range(self.count)), 128)
+        claims = {f"c{n}": self.prefixes(n) for n in range(16)}
+        keys = [{"kty": "OKP", "crv": "Ed25519", "kid": self.prefixes(n), "x": "A" * 43} for n in range(32)]
+        rule = {"audience": "a", "claims": claims, "roles": ["admin"], "keys": keys}
+        self.server.load(http(f"PUT /v1/auth/login-rules/r{n}", rule) for n in range(state.amount("login rules", 256)))
 
     def role(self, choices: Choices, number: int) -> Request:
         scope = choices.pick("scope", "kv", "etcd", "consul")
@@ -156,7 +160,7 @@ class Access(World):
 
     @reads
     def listing(self, choices: Choices, number: int) -> Request:
-        return http("GET /v1/auth/" + choices.pick("of", "roles", "tokens", "whoami"))
+        return http("GET /v1/auth/" + choices.pick("of", "roles", "tokens", "whoami", "login-rules"))
 
     @reads
     def list_for_etcd(self, choices: Choices, number: int) -> Request:

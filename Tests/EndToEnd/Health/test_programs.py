@@ -1,10 +1,10 @@
-"""Nomad deploys a job with a service, and RabbitMQ forms a cluster, both through agents and with their defaults."""
+"""Nomad deploys jobs with a token and with their own identities, and RabbitMQ forms a cluster, all through agents."""
 import json
 import os
 from pathlib import Path
 
-from launcher import ENVIRONMENT, ROOT, Process, check, run, until
-from machines import Machine, secure_cluster, token
+from launcher import ENVIRONMENT, ROOT, Member, Process, attempt, check, equal, run, until
+from machines import CONSUL, Machine, secure_cluster, token
 from packages import conda_program, unpack
 from support import AS_NOBODY, becomes, name_host
 
@@ -34,6 +34,13 @@ JOB = """job "hello" {
   }
 }
 """
+IDENTITY = """
+    task "server" {
+      template {
+        data        = "{{ key \\"hello/greeting\\" }}"
+        destination = "index.html"
+      }
+"""
 
 
 def nomad_program() -> Path:
@@ -58,21 +65,55 @@ def main() -> None:
     members = secure_cluster()
     machines = [Machine(f"host{number}", 10 + number, members).start() for number in range(2)]
     nomad(machines[0])
+    nomad_identities(machines[0], members[0])
     rabbitmq(machines)
 
 
-def nomad(machine: Machine) -> None:
+def start_nomad(machine: Machine, **consul: object) -> Process:
     """The agent of Nomad is given only a token, and is kept from looking for a cloud and for updates."""
     clouds = "env_aws,env_gce,env_azure,env_digitalocean"
     Path("nomad.json").write_text(json.dumps({
-        "disable_update_check": True,
+        "disable_update_check": True, "consul": consul,
         "client": {"cpu_total_compute": 2000, "options": {"fingerprint.denylist": clouds}}}))
-    Path("hello.nomad").write_text(JOB)
     # As root, Nomad wants control groups, which a machine here does not have.
     words = [*machine.wrapper, *AS_NOBODY, nomad_program(), "agent", "-dev", "-bind", "0.0.0.0",
              "-config", "nomad.json"]
-    agent = Process("nomad", words, env={**ENVIRONMENT, "CONSUL_HTTP_TOKEN": token("app")})
+    agent = Process("nomad", words, env={**ENVIRONMENT, "CONSUL_HTTP_TOKEN": token("nomad" if consul else "app")})
     until(lambda: "node registration complete" in agent.out, lambda: agent.out[-3000:], 60)
+    return agent
+
+
+def nomad_identities(machine: Machine, member: Member) -> None:
+    """Nomad's own token can neither register the job's service nor read its template's key."""
+    def logins() -> list[str]:
+        return [one["id"] for one in member.get("/v1/auth/tokens")["tokens"] if one["id"].startswith("login:")]
+
+    member.concord("role", "set", "nomad", "--allow", "services:read:/,services:write:/nomad/,services:write:/nomad-client/")
+    member.concord("token", "create", "nomad", "--role", "nomad", "--out", "nomad.token")
+    member.concord("role", "set", "hello", "--allow", "services:write:/hello/,consul:read:hello/")
+    equal(machine.ask("PUT", f"{CONSUL}/v1/kv/hello/greeting", "good night", member.token).status, 200, "a key's write")
+    identity = {"aud": ["consul.io"], "ttl": "1h"}
+    agent = start_nomad(machine, service_identity=identity, task_identity=identity)
+    Path("keys.json").write_text(until(
+        lambda: attempt(*machine.wrapper, "curl", "-sf", "http://127.0.0.1:4646/.well-known/jwks.json").stdout, "Nomad's keys"))
+    member.concord("login-rule", "set", "hello", "--audience", "consul.io", "--claim", "nomad_namespace=default",
+                   "--claim", "nomad_job_id=hello", "--role", "hello", "--keys", "keys.json")
+    Path("hello.nomad").write_text(JOB.replace('\n    task "server" {\n', IDENTITY))
+    run(*machine.wrapper, nomad_program(), "job", "run", "-detach", "hello.nomad")
+    until(lambda: machine.passing("hello"), lambda: agent.out[-3000:], 60)
+    [instance] = member.get("/v1/services/hello")["instances"]
+    page = run(*machine.wrapper, "curl", "-sf", f"http://{instance['address']}:{instance['port']}/")
+    equal((page, len(logins())), ("good night", 2), "the rendered template, and the logins of the service and the task")
+    run(*machine.wrapper, nomad_program(), "job", "stop", "-detach", "hello")
+    becomes(lambda: member.get("/v1/services/hello?all")["instances"], [], "the service of a stopped job")
+    becomes(logins, [], "the logins of a stopped job")
+    agent.kill()
+    print("Nomad ran a job whose service and template logged in by their identities")
+
+
+def nomad(machine: Machine) -> None:
+    agent = start_nomad(machine)
+    Path("hello.nomad").write_text(JOB)
     run(*machine.wrapper, nomad_program(), "job", "run", "-detach", "hello.nomad")
     for service in ("hello", "nomad-client"):
         until(lambda: machine.passing(service), lambda: agent.out[-3000:], 60)  # noqa: B023

@@ -142,6 +142,7 @@ def concord_reads(state: State) -> Iterator[Read]:
               scans="it ranks the names of all machines, and is asked the less often the more there are")
 
     yield get("/v1/auth/whoami", holds=b"admin")
+    yield get("/v1/auth/login-rules", holds=b"rules")
     for table, name in ("roles", "name"), ("tokens", "id"):
         yield get(f"/v1/auth/{table}", holds=b"", scans=LISTS_ALL)
         yield get(f"/v1/auth/{table}/{{{name}}}", "own")
@@ -194,7 +195,7 @@ def consul_reads(state: State) -> Iterator[Read]:
     for query in "?label=own-api", "?service=own-web", "?node=own-node":
         yield get("concord/addresses", query, b"192.0.2.1")
     yield get("agent/members", holds=b"", scans=LISTS_ALL)
-    for path in "catalog/datacenters", "agent/self", "agent/host", "status/leader", "status/peers", "concord/move":
+    for path in "catalog/datacenters", "agent/self", "agent/host", "status/leader", "status/peers", "concord/move", "acl/token/self":
         yield get(path, holds=b"")
 
 

@@ -65,8 +65,10 @@ NO_READS = listed("concord", """
     PUT /v1/auth/roles/{name}, DELETE /v1/auth/roles/{name}, PUT /v1/auth/tokens/{id}, PATCH /v1/auth/tokens/{id},
     DELETE /v1/auth/tokens/{id}, POST /v1/auth/tokens/{id}/rotate, POST /v1/schedules/{path},
     PATCH /v1/schedules/{path}, DELETE /v1/schedules/{path}, POST /v1/machines/{name}/leave, PUT /v1/machines/{name},
-    POST /v1/machines/{name}, DELETE /v1/machines/{name}, PUT /v1/cluster/backup, PUT /v1/moves
+    POST /v1/machines/{name}, DELETE /v1/machines/{name}, PUT /v1/cluster/backup, PUT /v1/moves,
+    PUT /v1/auth/login-rules/{name}, DELETE /v1/auth/login-rules/{name}
 """) | listed("consul", """
+    POST /v1/acl/login, POST /v1/acl/logout,
     PUT /v1/kv/, DELETE /v1/kv/, PUT /v1/session/create, PUT /v1/session/destroy/, PUT /v1/catalog/register,
     PUT /v1/catalog/deregister, PUT /v1/agent/service/register, PUT /v1/agent/service/deregister/,
     PUT /v1/agent/service/maintenance/, PUT /v1/agent/maintenance, PUT /v1/agent/check/register,

@@ -8,6 +8,7 @@ package final class TokenTransport: ConcordTransport {
         var header: String?
         var file: String?
         var readAt = ContinuousClock.now
+        var identified: (header: String, identity: String)?
     }
 
     /// How long a replaced token file may go unnoticed while the old token still works.
@@ -34,7 +35,15 @@ package final class TokenTransport: ConcordTransport {
     }
 
     /// The current token without its secret, which stays the same across a rotation.
-    package var identity: String? { header(rereads: false).map { String($0.dropLast(2 * TokenText.secretBytes)) } }
+    package var identity: String? {
+        guard let header = header(rereads: false) else { return nil }
+        if let known = state.withLock({ $0.identified }), known.header == header { return known.identity }
+        let subject = (try? WebToken(parsing: ArraySlice(header.utf8.dropFirst("Bearer ".count))))?.subject
+        let identity =
+            subject.map { String(decoding: $0, as: UTF8.self) } ?? String(header.dropLast(2 * TokenText.secretBytes))
+        state.withLock { $0.identified = (header, identity) }
+        return identity
+    }
 
     /// The token, unless it is in a file that can be read again.
     package var fixedToken: String? {

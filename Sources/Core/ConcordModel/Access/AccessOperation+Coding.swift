@@ -14,6 +14,7 @@ extension AccessOperation {
         case .revokeToken: 70
         case .expire: 71
         case .observeTime: 72
+        case .login(let operation): operation.kindByte
         }
     }
 
@@ -45,6 +46,7 @@ extension AccessOperation {
             writer.write(digest: digest)
             writer.write(overlap, max: AccessLimits.ttlMillisecondsMax)
         case .expire: break
+        case .login(let operation): operation.encode(into: &writer)
         case .observeTime(let milliseconds, let isFinal):
             writer.write(milliseconds, max: AccessLimits.wallMillisecondsMax)
             writer.write(isFinal)
@@ -76,6 +78,7 @@ extension AccessOperation {
             self = .observeTime(
                 milliseconds: try reader.readUInt64(max: AccessLimits.wallMillisecondsMax),
                 isFinal: try reader.readBool())
+        case 76...79: self = .login(try LoginOperation(kind: kind, decoding: &reader))
         default: throw .invalid
         }
     }
@@ -208,18 +211,18 @@ extension ByteWriter {
         writeBytes(name)
     }
 
-    fileprivate mutating func write(digest: [UInt8]) {
+    mutating func write(digest: [UInt8]) {
         precondition(digest.count == AccessLimits.digestBytes, "a digest has the wrong size")
         writeRaw(digest)
     }
 
-    fileprivate mutating func write(roles: [[UInt8]]) {
+    mutating func write(roles: [[UInt8]]) {
         precondition(roles.count <= AccessLimits.rolesPerTokenMax, "a token has too many roles to encode")
         write(UInt32(roles.count))
         for role in roles { write(name: role) }
     }
 
-    fileprivate mutating func write(_ number: UInt64, max: UInt64) {
+    mutating func write(_ number: UInt64, max: UInt64) {
         precondition(number <= max, "a token's duration or rate is too large to encode")
         write(number)
     }
@@ -244,11 +247,11 @@ extension ByteReader {
         return name
     }
 
-    fileprivate mutating func readDigest() throws(ByteError) -> [UInt8] {
+    mutating func readDigest() throws(ByteError) -> [UInt8] {
         try readBytes(count: AccessLimits.digestBytes)
     }
 
-    fileprivate mutating func readRoles() throws(ByteError) -> [[UInt8]] {
+    mutating func readRoles() throws(ByteError) -> [[UInt8]] {
         var roles: [[UInt8]] = []
         for _ in 0..<(try readCount(limit: AccessLimits.rolesPerTokenMax, bytesEach: 5)) {
             roles.append(try readName())
@@ -256,7 +259,7 @@ extension ByteReader {
         return roles
     }
 
-    fileprivate mutating func readUInt64(max: UInt64) throws(ByteError) -> UInt64 {
+    mutating func readUInt64(max: UInt64) throws(ByteError) -> UInt64 {
         let number = try readUInt64()
         guard number <= max else { throw .tooLong }
         return number

@@ -131,6 +131,7 @@ package enum AccessOperation: Equatable, Sendable {
     /// Tells the time since 1970 on which most voters agree. New expiries get a `WallEnd`, and those that it has passed
     /// take effect: for good if `isFinal`, and otherwise until an earlier time is told. Never proposed by a client.
     case observeTime(milliseconds: UInt64, isFinal: Bool)
+    case login(LoginOperation)
 }
 
 package enum AccessQuery: Equatable, Sendable {
@@ -141,6 +142,7 @@ package enum AccessQuery: Equatable, Sendable {
     case roles(after: [UInt8]?)
     case token([UInt8])
     case tokens(after: [UInt8]?)
+    case loginRules
 }
 
 package enum AccessAnswer: Equatable, Sendable {
@@ -150,6 +152,7 @@ package enum AccessAnswer: Equatable, Sendable {
     case roles([AccessRole], hasMore: Bool)
     case token(AccessToken?, TokenUsers)
     case tokens([AccessToken], users: [TokenUsers], hasMore: Bool)
+    case loginRules([LoginRule])
 }
 
 /// The rule that a change to the tokens or roles would break. It is the `number` of an `accessRule` refusal, so raw
@@ -166,4 +169,7 @@ package enum AccessRule: UInt64, Sendable {
     case anonymousAdministrator = 9
     case lastAdministrator = 10
     case certificateHasNoSecret = 11
+    case loginRuleNotFound = 12
+    case tokenOfLogin = 13
+    case loginPrefixTaken = 14
 }

@@ -78,7 +78,7 @@ extension Operation {
             self = .expireNodes
         case 24, 49...53: self = .zooKeeper(try ZooKeeperOperation(kind: kind, decoding: &reader))
         case 59...62: self = .lock(.schedule(try ScheduleOperation(kind: kind, decoding: &reader)))
-        case 64...72: self = .access(try AccessOperation(kind: kind, decoding: &reader))
+        case 64...72, 76...79: self = .access(try AccessOperation(kind: kind, decoding: &reader))
         case 73...74: self = .sighting(try SightingOperation(kind: kind, decoding: &reader))
         case 75: self = .move(try MoveOperation(decoding: &reader))
         case 80...86: self = .etcd(try EtcdOperation(kind: kind, decoding: &reader))

@@ -38,6 +38,7 @@ extension Operation {
         case .capacity: CapacityLimits.featureLevel
         case .consul(let operation): operation.featureLevel
         case .access(.setRole(let role)) where role.needsLevel4: EtcdLimits.featureLevel
+        case .access(.login): LoginLimits.featureLevel
         case .access(.observeTime): AccessLimits.wallEndsFeatureLevel
         case .access(let change) where change.trustsEarlierCertificates: AccessLimits.revokedCertificatesFeatureLevel
         case .lease, .lock, .pathGuard, .service, .transaction, .topic, .access, .expireNodes: 3

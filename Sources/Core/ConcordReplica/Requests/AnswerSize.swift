@@ -41,6 +41,7 @@ extension QueryResult {
             4 * size(of: records) { $0.lock.count + ($0.runs.first?.process.count ?? 0) + ($0.ledger == nil ? 0 : 256) }
         case .coordination(.guards(let views, _)): 4 * size(of: views) { $0.path.count + $0.lock.count }
         case .access(.tokens(_, let users, _)): 4 * size(of: users) { 16 * $0.sightings.count }
+        case .access(.loginRules(let rules)): 4 * size(of: rules) { 256 * ($0.claims.count + $0.keys.count) }
         case .access(.roles(let roles, _)), .access(.identity(_, _, let roles, _)):
             4 * size(of: roles) { size(of: $0.rights) { $0.path.count + $0.end.count } }
         case .topic, .coordination, .access, .settings, .notFound, .compacted, .futureRevision, .tooMuchWork: 0

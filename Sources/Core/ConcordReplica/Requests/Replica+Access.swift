@@ -52,6 +52,9 @@ package struct AccessGate: Sendable {
 
     package func token(named id: [UInt8]) -> AccessToken? { table?.token(named: id) }
 
+    package var loginRules: [LoginRule] { table?.allLoginRules ?? [] }
+    package func loginRule(ofToken id: [UInt8]) -> LoginRule? { table?.loginRule(ofToken: id) }
+
     /// Returns the token that a principal proves, if any.
     /// - Parameter asEtcd: whether a certificate without a binding stands for the user of its name.
     package func token(of principal: Principal, asEtcd: Bool = false) -> AccessToken? {

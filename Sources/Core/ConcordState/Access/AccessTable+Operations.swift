@@ -44,8 +44,10 @@ extension AccessTable {
             try require(name != AccessRole.admin, .adminRoleIsFixed)
             try require(roles.find(name) != nil, .roleNotFound)
             try require(tokens.first(1) { $0.token.roles.contains(name) }.isEmpty, .roleInUse)
+            try require(!allLoginRules.contains { $0.roles.contains(name) }, .roleInUse)
             removeRole(name)
         case .createToken(let id, let proof, let settings):
+            try require(loginRule(ofToken: id) == nil, .tokenOfLogin)
             try require(tokens.find(id) == nil, .tokenExists)
             if case .certificate(let name) = proof { try require(certificates[name] == nil, .certificateTaken) }
             guard tokens.count < AccessLimits.tokensMax else {
@@ -55,19 +57,24 @@ extension AccessTable {
             if settings.trustsEarlierCertificates { trustEarlierCertificates(of: id) }
         case .updateToken(let id, let settings):
             let old = try liveToken(id, clock: clock)
+            try require(loginRule(ofToken: id) == nil, .tokenOfLogin)
             let new = try applying(settings, to: old, clock: clock)
-            if !new.isPermanentAdministrator { try requireOtherAdministrator(than: old) }
+            if !isPermanentAdministrator(new) { try requireOtherAdministrator(than: old) }
             set(new)
             if settings.trustsEarlierCertificates { trustEarlierCertificates(of: id) }
         case .rotateToken(let id, let digest, let overlap):
             var token = try liveToken(id, clock: clock)
+            try require(loginRule(ofToken: id) == nil, .tokenOfLogin)
             guard case .digest(let previous) = token.proof else { throw RefusalError(rule: .certificateHasNoSecret) }
             token.proof = .digest(digest)
             token.salt = []
             (token.previousDigest, token.previousExpiresAt) = overlap == 0 ? ([], nil) : (previous, clock + overlap)
             set(token)
         case .revokeToken(let id):
-            try requireOtherAdministrator(than: try liveToken(id, clock: clock))
+            let token = try liveToken(id, clock: clock)
+            // Its holder's next request would bring it back.
+            try require(token.proof != loginRule(ofToken: id).map { .digest($0.standInDigest) }, .tokenOfLogin)
+            try requireOtherAdministrator(than: token)
             revokeToken(id, at: revokedAt)
         case .expire:
             let before = digest
@@ -75,6 +82,7 @@ extension AccessTable {
             return digest != before
         case .observeTime(let time, let isFinal):
             return observe(time: time, isFinal: isFinal, leaderTime: wallMilliseconds, clock: clock)
+        case .login(let operation): return try perform(operation, clock: clock)
         }
         return true
     }
@@ -93,9 +101,13 @@ extension AccessTable {
             }
         case .reset:
             try require(isEnabled, .notInitialized)
-            let revoked = tokens.first(.max) { hasRole(of: $0.token, granting: Right(.auth, .admin)) }.map(\.token.id)
+            let revoked = tokens.first(.max) { grants(Right(.auth, .admin), byAnyOf: $0.token.roles) }.map(\.token.id)
             try require(tokens.find(id) == nil || revoked.contains(id), .tokenExists)
+            try require(loginRule(ofToken: id) == nil, .tokenOfLogin)
             for id in revoked { revokeToken(id, at: revokedAt) }
+            for rule in allLoginRules where grants(Right(.auth, .admin), byAnyOf: rule.roles) {
+                endLoginRule(rule.name)
+            }
         }
         set(AccessToken(id: id, proof: .digest(digest), roles: [AccessRole.admin]))
     }
@@ -136,11 +148,17 @@ extension AccessTable {
     }
 
     func requireOtherAdministrator(than token: AccessToken) throws(RefusalError) {
-        guard token.isPermanentAdministrator else { return }
-        try require(tokens.first(2) { $0.token.isPermanentAdministrator }.count == 2, .lastAdministrator)
+        guard isPermanentAdministrator(token) else { return }
+        try require(tokens.first(2) { isPermanentAdministrator($0.token) }.count == 2, .lastAdministrator)
     }
 
-    private func require(_ condition: Bool, _ rule: AccessRule) throws(RefusalError) {
+    /// A certificate or a login does not count, because it ends outside the cluster's control.
+    private func isPermanentAdministrator(_ token: AccessToken) -> Bool {
+        guard case .digest = token.proof else { return false }
+        return token.expiresAt == nil && token.roles.contains(AccessRole.admin) && loginRule(ofToken: token.id) == nil
+    }
+
+    func require(_ condition: Bool, _ rule: AccessRule) throws(RefusalError) {
         guard condition else { throw RefusalError(rule: rule) }
     }
 
@@ -150,6 +168,7 @@ extension AccessTable {
         let limit = AccessLimits.pageMax
         switch query {
         case .barrier: return .barrier
+        case .loginRules: return .loginRules(allLoginRules)
         case .role(let name): return .role(roles.record(name)?.role)
         case .token(let id): return .token(tokens.record(id)?.token, sightings.users(of: id))
         case .roles(let after):
@@ -168,16 +187,8 @@ extension AccessTable {
     }
 }
 
-extension AccessToken {
-    /// A certificate does not count, because it expires outside the cluster's control.
-    fileprivate var isPermanentAdministrator: Bool {
-        guard case .digest = proof else { return false }
-        return expiresAt == nil && roles.contains(AccessRole.admin)
-    }
-}
-
 extension RefusalError {
-    fileprivate init(rule: AccessRule) {
+    init(rule: AccessRule) {
         self.init(.accessRule, number: rule.rawValue)
     }
 }

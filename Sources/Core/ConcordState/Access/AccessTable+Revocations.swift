@@ -20,6 +20,7 @@ extension AccessTable {
             token.keepLosses(of: now, clocks: clocks, keepsDates: level >= AccessLimits.wallEndsFeatureLevel)
             set(token)
         }
+        keepLoginLosses(of: later)
         for name in roleNames where name != AccessRole.admin {
             guard let own = role(named: name) else { continue }
             if let now = later.role(named: name) { set(own.limited(to: now)) } else { removeRole(name) }

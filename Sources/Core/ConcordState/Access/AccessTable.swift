@@ -1,10 +1,11 @@
 import ConcordBytes
 package import ConcordModel
 
-/// The tokens and roles.
+/// The tokens, roles and login rules.
 package struct AccessTable: Sendable {
     private(set) var roles = OrderedIndex<RoleRecord>()
     private(set) var tokens = OrderedIndex<TokenRecord>()
+    private(set) var loginRules = OrderedIndex<LoginRuleRecord>()
     /// Token ids by certificate name. Derived, so neither hashed nor serialized.
     private(set) var certificates: [[UInt8]: [UInt8]] = [:]
     /// The tokens by their next expiry. Derived, so neither hashed nor serialized.
@@ -65,7 +66,7 @@ package struct AccessTable: Sendable {
         return Identity(token, roles: held, validity: validity)
     }
 
-    /// The first tokens that end within a time, by either clock, in that order.
+    /// The first tokens that end within a time, by either clock, in that order. Those of logins renew themselves.
     package func tokens(endingWithin span: UInt64, clock: UInt64, wallMilliseconds: UInt64, limit: Int)
         -> [(id: [UInt8], left: UInt64)]
     {
@@ -74,7 +75,9 @@ package struct AccessTable: Sendable {
             var (count, cursor) = (0, index.start)
             while count < limit, let expiry = index.record(at: cursor), expiry.clock < now + span {
                 index.advance(&cursor)
-                guard let token = token(named: expiry.name), let end = token.expiresAt else { continue }
+                guard let token = token(named: expiry.name), let end = token.expiresAt,
+                    loginRule(ofToken: token.id) == nil
+                else { continue }
                 let left = min(
                     end.reduced(by: clock), token.wallEnd?.milliseconds.reduced(by: wallMilliseconds) ?? .max)
                 guard left < span else { continue }
@@ -98,8 +101,8 @@ package struct AccessTable: Sendable {
         !isEnabled || roles.record(AccessRole.anonymous)?.role.rights.contains { $0.level != .read } == true
     }
 
-    func hasRole(of token: AccessToken, granting right: Right) -> Bool {
-        token.roles.contains { roles.record($0)?.compiled.paths.includes(right) == true }
+    func grants(_ right: Right, byAnyOf names: [[UInt8]]) -> Bool {
+        names.contains { roles.record($0)?.compiled.paths.includes(right) == true }
     }
 
     package func denial(of right: Right, to principal: Principal, clock: UInt64) -> AccessDenial? {
@@ -138,6 +141,19 @@ package struct AccessTable: Sendable {
         if case .certificate(let name) = record.token.proof { certificates[name] = nil }
         if let key = record.expiryKey { _ = expiries.remove(key) }
         wallEnds.remove(record.token)
+    }
+
+    mutating func set(_ rule: LoginRule) {
+        removeLoginRule(rule.name)
+        let record = LoginRuleRecord(rule)
+        recordsDigest &+= record.digest
+        loginRules.insert(record)
+    }
+
+    @discardableResult mutating func removeLoginRule(_ name: [UInt8]) -> LoginRule? {
+        guard let record = loginRules.remove(name) else { return nil }
+        recordsDigest &-= record.digest
+        return record.rule
     }
 
     /// - Parameter time: since 1970; `nil` to leave the token's certificates as they are.

@@ -265,7 +265,8 @@ extension StateMachine {
         case .topic(.messages(let read)): missing(Right(.topics, .read, read.topic), caller)
         case .topic(.list(let path, _, _)): missing(Right(.topics, .read, path), caller)
         case .access(.barrier), .access(.identity): nil
-        case .access(.role), .access(.roles), .access(.token), .access(.tokens): missing(Right(.auth, .read), caller)
+        case .access(.role), .access(.roles), .access(.token), .access(.tokens), .access(.loginRules):
+            missing(Right(.auth, .read), caller)
         }
     }
 

@@ -13,7 +13,9 @@ extension AccessTable {
             guard user.roles.contains(root) else { throw RefusalError(.rootRoleMissing) }
             set(AccessRole(name: AccessRole.admin, rights: Right.all))
         case .disable:
-            guard tokens.first(1, where: { $0.token.roles.contains(AccessRole.admin) }).isEmpty else {
+            guard tokens.first(1, where: { $0.token.roles.contains(AccessRole.admin) }).isEmpty,
+                !allLoginRules.contains(where: { $0.roles.contains(AccessRole.admin) })
+            else {
                 throw RefusalError(.hasNativeAdministrator)
             }
             removeRole(AccessRole.admin)
@@ -48,6 +50,10 @@ extension AccessTable {
             for var user in tokens.first(.max, where: { $0.token.roles.contains(name) }).map(\.token) {
                 user.roles.removeAll { $0 == name }
                 set(user)
+            }
+            for var rule in allLoginRules where rule.roles.contains(name) {
+                rule.roles.removeAll { $0 == name }
+                set(rule)
             }
             removeRole(name)
         case .grantPermission(let name, let right):

@@ -45,6 +45,7 @@ package enum StateImage {
         case users = 23
         case backups = 24
         case move = 25
+        case loginRule = 26
 
         /// Whether the globals declare the number of such records. For later kinds, the state hash reveals a missing one.
         var isCounted: Bool { rawValue <= Kind.pathGuard.rawValue }

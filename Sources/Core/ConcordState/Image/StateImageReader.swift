@@ -89,6 +89,7 @@ package struct StateImageReader: Sendable {
             case .room(let room): try take(room)
             case .quota(let quota): try take(quota)
             case .charge(let charge): try take(charge)
+            case .loginRule(let rule): try take(rule)
             case .revocation(let revocation): try take(revocation)
             case .users(let users):
                 try enterSightings(.users, at: users.token)
@@ -244,6 +245,15 @@ package struct StateImageReader: Sendable {
             throw .inconsistent("a revocation above the feature level")
         }
         state.accessTable.revokedCertificates.add(revocation.name, at: revocation.milliseconds)
+    }
+
+    private mutating func take(_ rule: LoginRule) throws(StateImageError) {
+        try enter(.loginRule)
+        try checkAscending(to: rule.name)
+        guard state.featureLevel >= LoginLimits.featureLevel, state.access.loginRules.count < LoginLimits.rulesMax,
+            rule.roles.allSatisfy({ state.access.role(named: $0) != nil })
+        else { throw .inconsistent("a login rule that no operation could have left") }
+        state.accessTable.set(rule)
     }
 
     private mutating func take(_ move: Move) throws(StateImageError) {

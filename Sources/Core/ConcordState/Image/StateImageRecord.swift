@@ -44,6 +44,7 @@ enum StateImageRecord {
     case users(UsersRecord)
     case backups(BackupHistory)
     case move(Move)
+    case loginRule(LoginRule)
 
     /// - Parameter hasShares: whether the feature level allows accounts.
     init(decoding reader: inout ByteReader, hasShares: Bool) throws(ByteError) {
@@ -77,6 +78,7 @@ enum StateImageRecord {
         case .revocation: self = .revocation(try RevocationRecord(decoding: &reader))
         case .users: self = .users(try UsersRecord(decoding: &reader))
         case .move: self = .move(try Move(decoding: &reader))
+        case .loginRule: self = .loginRule(try LoginRule(decoding: &reader))
         case .backups: self = .backups(try BackupHistory(decoding: &reader))
         }
     }

@@ -45,6 +45,7 @@ struct StateRecordCursor: Sendable {
             IndexWalk(state.sightings.records),
             ListWalk(state.sightings.backups == BackupHistory() ? [] : [state.sightings.backups]),
             ListWalk(state.moves.all.map(MoveRecord.init)),
+            IndexWalk(state.access.loginRules),
         ]
         walks.reverse()
         recordsCount = walks.reduce(0) { $0 &+ $1.count }

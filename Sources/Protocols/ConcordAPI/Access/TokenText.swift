@@ -6,7 +6,7 @@ package import ConcordModel
 package enum TokenText {
     package static let secretBytes = 32
     /// The largest token file that is read.
-    package static let fileBytesMax = 4096
+    package static let fileBytesMax = WebToken.bytesMax
     package static let nameRule =
         "1 to \(AccessLimits.nameBytesMax) letters, digits, '-', '_', '.', ':' and '@', starting with a letter or digit"
 
@@ -43,7 +43,7 @@ package enum TokenText {
 
     /// The same in Consul's API, where a secret from Consul's configuration may have any form.
     package static func principal(ofConsul token: ArraySlice<UInt8>) -> Principal {
-        token.starts(with: prefix) ? principal(of: token) : principal(ofConsulSecret: token)
+        token.starts(with: prefix) || WebToken.hasForm(token) ? principal(of: token) : principal(ofConsulSecret: token)
     }
 
     /// A token that has come from Consul keeps its secret, which has no id in it. So the id is derived from it.
@@ -115,16 +115,19 @@ package enum TokenText {
             }
             if isSession { found.append(start..<start + sessionSecretCount) }
         }
-        return found.sorted { $0.lowerBound < $1.lowerBound }
+        return (found + WebToken.signatures(in: text)).sorted { $0.lowerBound < $1.lowerBound }
     }
 
     /// Extracts the token from the text of a file or variable, or returns `nil` if it holds anything else.
     package static func token(inFile bytes: [UInt8]) -> String? {
         let words = bytes.split { [0x20, 0x09, 0x0A, 0x0D].contains($0) }
-        guard bytes.count <= fileBytesMax, words.count == 1, principal(of: words[0]) != .invalid else { return nil }
+        guard bytes.count <= fileBytesMax, words.count == 1,
+            principal(of: words[0]) != .invalid || WebToken.hasForm(words[0])
+        else { return nil }
         return String(decoding: words[0], as: UTF8.self)
     }
 
     /// Completes a sentence about a file or variable that `token(inFile:)` rejected, without quoting its contents.
-    package static let fileRule = "must hold one token and nothing else: concord_, an id, _ and 64 hexadecimal digits"
+    package static let fileRule =
+        "must hold one token and nothing else: concord_, an id, _ and 64 hexadecimal digits, or a JSON Web Token"
 }

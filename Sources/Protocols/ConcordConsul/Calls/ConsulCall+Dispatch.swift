@@ -38,6 +38,9 @@ extension ConsulCall {
         case .reload: try allowReload()
         case .lookUpAddresses: try lookUpAddresses()
         case .describePassage: describePassage()
+        case .logIn: try logIn()
+        case .logOut: logOut()
+        case .describeOwnToken: describeOwnToken()
         case .members: try listMembers()
         case .leader:
             // Probes take a leader's address to mean that this member can serve.

@@ -13,6 +13,7 @@ struct Route: Sendable {
         case registerCheck, deregisterCheck, report(CheckStatus?)
         case describeAgent, describeHost, agentHealth(byID: Bool), members, leader, peers
         case leave, forceLeave, reload, lookUpAddresses, describePassage
+        case logIn, logOut, describeOwnToken
     }
 
     let method: HTTPMethod
@@ -79,6 +80,9 @@ struct Route: Sendable {
         Route(.put, "/v1/agent/force-leave/", .forceLeave, needs: "node name"),
         Route(.put, "/v1/agent/reload", .reload),
         Route(.get, Passage.path, .describePassage),
+        Route(.post, "/v1/acl/login", .logIn),
+        Route(.post, "/v1/acl/logout", .logOut),
+        Route(.get, "/v1/acl/token/self", .describeOwnToken),
     ]
 
     /// Returns the positions of the routes that share the first path that matches.

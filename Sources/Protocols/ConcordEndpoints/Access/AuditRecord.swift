@@ -34,7 +34,8 @@ package final class AuditRecord: Sendable {
     /// The request's path, without any token that was put there by mistake.
     package var path: String {
         rawPath.split(separator: Key.separator, omittingEmptySubsequences: false).map {
-            TokenText.principal(of: $0) == .invalid ? String(decoding: $0, as: UTF8.self) : "(token)"
+            TokenText.principal(of: $0) == .invalid && !WebToken.hasForm($0)
+                ? String(decoding: $0, as: UTF8.self) : "(token)"
         }.joined(separator: "/")
     }
 
@@ -89,6 +90,7 @@ package final class AuditRecord: Sendable {
             }
         case .access(.initialize(let id, _, let start)): return ["\(start) \(String(decoding: id, as: UTF8.self))"]
         case .access(.setRole(let role)): return role.rights.map(\.text)
+        case .access(.login(.setRule(let rule))): return AuditRecord.details(of: rule)
         case .access(.createToken(_, .certificate(let name), let settings)):
             return ["certificate \(String(decoding: name, as: UTF8.self)), " + AuditRecord.detail(of: settings)]
         case .access(.createToken(_, _, let settings)), .access(.updateToken(_, let settings)):
@@ -105,6 +107,13 @@ package final class AuditRecord: Sendable {
         case .delete(let delete): "delete \(delete.recursive ? "recursive " : "")\(delete.key.text)"
         default: nil
         }
+    }
+
+    private static func details(of rule: LoginRule) -> [String] {
+        var lines: [(String, [UInt8])] = [("issuer", rule.issuer), ("audience", rule.audience)]
+        lines += rule.claims.map { ("claim", $0.name + "=".utf8 + $0.pattern) } + rule.roles.map { ("role", $0) }
+        lines += rule.keys.map { ("key", $0.id) } + [("keys from", rule.source?.url ?? [])]
+        return lines.filter { !$1.isEmpty }.map { "\($0) \(String(decoding: $1, as: UTF8.self))" }
     }
 
     private static func detail(of settings: TokenSettings) -> String {

@@ -15,6 +15,7 @@ extension Resource {
         case 1 where names[0].equals("init"): self = .accessInit
         case 1...2 where names[0].equals("roles"): self = names.count == 1 ? .roles : .role
         case 1...2 where names[0].equals("tokens"): self = names.count == 1 ? .tokens : .token
+        case 1...2 where names[0].equals("login-rules"): self = names.count == 1 ? .loginRules : .loginRule
         case 3 where names[0].equals("tokens") && names[2].equals("rotate"): self = .rotation
         default: return nil
         }
@@ -29,6 +30,7 @@ extension Endpoints {
             switch resource {
             case .roles: .roles(after: parameters.next)
             case .tokens: .tokens(after: parameters.next)
+            case .loginRules: .loginRules
             case .role: .role(try AccessChange.name(in: request))
             case .token: .token(try AccessChange.name(in: request))
             default: .identity(caller.principal)
@@ -43,13 +45,16 @@ extension Endpoints {
     ) throws(Problem) -> EndpointDecision {
         try EndpointLimits.check(
             documentOf: request,
-            bytesMax: resource == .role ? EndpointLimits.roleBytesMax : EndpointLimits.documentBytesMax)
+            bytesMax: resource == .role || resource == .loginRule
+                ? EndpointLimits.roleBytesMax : EndpointLimits.documentBytesMax)
         var change = AccessChange(request: request, randomBytes: caller.randomBytes)
         if resource != .accessInit { change.id = try AccessChange.name(in: request) }
         let operation: AccessOperation =
             switch (resource, request.method) {
             case (.role, .put): try change.setRole()
             case (.role, .delete): .deleteRole(change.id)
+            case (.loginRule, .put): .login(.setRule(try change.body(LoginRuleRequest.self).rule(named: change.id)))
+            case (.loginRule, .delete): .login(.deleteRule(change.id))
             case (.token, .put): try change.createToken()
             case (.token, .patch): try change.updateToken()
             case (.token, .delete): .revokeToken(change.id)
@@ -61,6 +66,7 @@ extension Endpoints {
         let roles: [[UInt8]]? =
             switch operation {
             case .createToken(_, _, let settings), .updateToken(_, let settings): settings.roles
+            case .login(.setRule(let rule)): rule.roles
             default: nil
             }
         let reply = AccessReply.change(
@@ -197,7 +203,7 @@ private struct AccessChange {
         return SHA256.digest([UInt8](text.utf8)[...])
     }
 
-    private func body<Document: RequestDocument>(_ type: Document.Type) throws(Problem) -> Document {
+    func body<Document: RequestDocument>(_ type: Document.Type) throws(Problem) -> Document {
         try JSONDocument.decodeRequest(type, from: request.body.isEmpty ? [UInt8]("{}".utf8) : request.body)
     }
 }

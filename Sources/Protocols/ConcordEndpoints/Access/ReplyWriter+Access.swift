@@ -33,6 +33,7 @@ extension ReplyWriter {
         case .token(nil, _): return write(Problem(broken: .tokenNotFound), into: &writer)
         case .role(let role?): json = JSONDocument.encode(RoleDocument(role))
         case .token(let token?, let users): json = JSONDocument.encode(TokenDocument(token, users, clock: clock))
+        case .loginRules(let rules): json = JSONDocument.encode(LoginRuleListDocument(rules))
         case .roles(let roles, let hasMore):
             json = JSONDocument.encode(RoleListDocument(roles: roles.map { RoleDocument($0) }, hasMore: hasMore))
         case .tokens(let tokens, let users, let hasMore):
@@ -101,12 +102,15 @@ extension Problem {
             case .roleNotFound: "there is no such role; 'concord role list' shows them"
             case .tokenExists: "a token with this id exists; rotate it, revoke it, or choose another id"
             case .certificateTaken: "another token is bound to this certificate name"
-            case .roleInUse: "a token still has this role; change or revoke that token first"
+            case .roleInUse: "a token or a login rule still has this role; change or remove that first"
             case .adminRoleIsFixed: "the role admin is built in, and cannot be changed or deleted"
             case .anonymousAdministrator: "the role anonymous cannot have rights on auth"
             case .lastAdministrator: "this is the last token with the role admin and no expiry; create another first"
             case .certificateHasNoSecret: "this token is bound to a certificate, so it has no secret to rotate"
+            case .loginRuleNotFound: "there is no such login rule; 'concord login-rule list' shows them"
+            case .tokenOfLogin: "a token with this id belongs to a login rule; change or delete that rule instead"
+            case .loginPrefixTaken: "a token's id begins with login:, this name and a colon; choose another name"
             }
-        self.init(rule == .tokenNotFound || rule == .roleNotFound ? .notFound : .conflict, detail)
+        self.init([.tokenNotFound, .roleNotFound, .loginRuleNotFound].contains(rule) ? .notFound : .conflict, detail)
     }
 }

@@ -48,6 +48,9 @@ extension HTTPFrontEnd {
         if route == otherRoute, passUpgrade(request, on: connection) { return }
         connection.request.acceptsGzip = request.headers.mayContain("accept-encoding") && request.headers.acceptsGzip
         connection.request.principal = principal(of: request, on: connection)
+        if connection.request.principal.bytes.count == 1, kind != .healthCheck, logIn(for: request, on: connection) {
+            return
+        }
         gateway.attribute(connection.channel, to: connection.request.principal)
         decide(request, on: connection, isAfterBarrier: false)
     }
@@ -80,7 +83,9 @@ extension HTTPFrontEnd {
 
     private func principal(of request: HTTPRequest, on connection: ServedConnection) -> Principal {
         if connection.channel.origin.isAdmin { return .local }
-        return connection.bearer.principal(of: request) ?? connection.channel.certificate
+        guard let shown = connection.bearer.principal(of: request) else { return connection.channel.certificate }
+        // Only an invalid claim is so short.
+        return shown.bytes.count == 1 ? knownLogin(of: request, on: connection) ?? shown : shown
     }
 
     /// Applies the caller's rate limit and routes the request.
@@ -168,7 +173,7 @@ extension HTTPFrontEnd {
         exchanges.insert(Exchange(connection: connection, pending: pending), at: ticket.slot)
     }
 
-    private func respond(with reply: ImmediateReply, on connection: ServedConnection) {
+    func respond(with reply: ImmediateReply, on connection: ServedConnection) {
         var reply = reply
         audit(AuditResult(reply), on: connection)
         complete(&reply, for: connection.request.principal)

@@ -111,7 +111,7 @@ package final class HTTPFrontEnd: FrontEnd {
         switch connection.activity {
         case .watches: watches.didSend(on: channel)
         case .backup(let transfer): continueBackup(transfer, on: connection)
-        case .none, .replica, .barrier, .job, .service: break
+        case .none, .replica, .barrier, .job, .login, .service: break
         }
         if connection.isBackpressured, !channel.isFull {
             connection.isBackpressured = false
@@ -156,7 +156,7 @@ package final class HTTPFrontEnd: FrontEnd {
         case .backup(let transfer): endBackup(transfer, on: connection, abortReason: abortReason)
         case .barrier: audit(AuditResult(), on: connection)
         case .service(let exchange): exchange.end()
-        case .none, .job: break
+        case .none, .job, .login: break
         }
         releaseBackup(of: connection)
         connection.activity = .none

@@ -12,6 +12,7 @@ final class ServedConnection {
         case barrier
         /// The worker thread parses the request or encodes the response.
         case job
+        indirect case login(HTTPRequest)
         case watches
         case backup(BackupTransfer)
         case service(HTTPExchange)
@@ -25,6 +26,8 @@ final class ServedConnection {
     /// Whether the request or the watches count towards `MemberPools.waits`.
     var holdsPlace = false
     var bearer = BearerReader()
+    /// The web token that it has shown last.
+    var login: VerifiedLogin?
     /// The request in flight, or else the last one.
     var request = RequestRecord(route: 0)
     var scratch = RouteScratch()

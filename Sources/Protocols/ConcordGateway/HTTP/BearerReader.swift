@@ -19,12 +19,19 @@ package struct BearerReader: Sendable {
         guard request.headers.count("authorization") == 1 else { return .invalid }
         // A proxy may send the requests of different users on one connection.
         if !header.isEmpty, request.headers.head.matches(secret: header, in: range) { return principal }
-        let value = request.headers.head[range]
+        guard let token = BearerReader.token(of: request) else { return nil }
+        principal = isOfConsul && !token.isEmpty ? TokenText.principal(ofConsul: token) : TokenText.principal(of: token)
+        header = principal.kind == .token ? Array(request.headers.head[range]) : []
+        return principal
+    }
+
+    /// Returns the text of the request's only bearer token.
+    package static func token(of request: HTTPRequest) -> ArraySlice<UInt8>? {
+        guard request.headers.count("authorization") == 1, let value = request.headers.first("authorization") else {
+            return nil
+        }
         let scheme = value.prefix { $0 != 0x20 }
         guard request.headers.head.matchesIgnoringCase("bearer", in: scheme.indices) else { return nil }
-        let token = value[scheme.endIndex...].drop { $0 == 0x20 }
-        principal = isOfConsul && !token.isEmpty ? TokenText.principal(ofConsul: token) : TokenText.principal(of: token)
-        header = principal.kind == .token ? Array(value) : []
-        return principal
+        return value[scheme.endIndex...].drop { $0 == 0x20 }
     }
 }

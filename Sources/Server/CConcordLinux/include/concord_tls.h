@@ -87,6 +87,13 @@ const char *concord_tls_session_error(concord_tls_session *session);
 // Lets a server choose HTTP/2 if its client offers no HTTP/1.
 void concord_tls_accept_http2(concord_tls_session *session);
 
+// Returns 1 if the signature is the key's. With a curve, it is one of ECDSA as two numbers of equal length. With an
+// exponent, it is one of RSA. Otherwise it is one of Ed25519, and `digest` is NULL.
+int concord_is_signed(
+    const char *digest, const char *curve, int is_pss, const unsigned char *material, int material_count,
+    const unsigned char *exponent, int exponent_count, const unsigned char *message, int message_count,
+    const unsigned char *signature, int signature_count);
+
 // PBKDF2 with HMAC-SHA-256. It writes 32 bytes to `key`, and returns 1 on success.
 int concord_derive_key(
     const unsigned char *password, int password_count, const unsigned char *salt, int salt_count, int iterations,

@@ -41,6 +41,10 @@ extension LogDump {
             case .updateToken(let id, _): ("update_token", id)
             case .rotateToken(let id, _, _): ("rotate_token", id)
             case .revokeToken(let id): ("revoke_token", id)
+            case .login(.setRule(let rule)): ("set_login_rule", rule.name)
+            case .login(.deleteRule(let name)): ("delete_login_rule", name)
+            case .login(.learnKeys): ("learn_login_keys", nil)
+            case .login(.admit(let admission)): ("log_in", admission.id)
             case .expire: ("expire_tokens", nil)
             case .observeTime: ("observe_time", nil)
             }

@@ -10,6 +10,10 @@ extension ServerLoop {
             clientWorker.add(gateway.jobs)
             gateway.jobs = []
         }
+        if !gateway.networkJobs.isEmpty {
+            networkWorker.add(gateway.networkJobs)
+            gateway.networkJobs = []
+        }
         guard !gateway.notices.isEmpty else { return }
         for notice in gateway.notices { report(notice) }
         gateway.notices = []
@@ -36,6 +40,16 @@ extension ServerLoop {
             log.warning(
                 "registration_refused",
                 [("address", .text(address)), ("reason", .text(reason)), ("repeated", .number(repeated))])
+        case .loginRefused(let address, let reason):
+            // The reason quotes the token, so strangers could vary it without end.
+            guard let repeated = throttle.admit("login from \(address)", now: now) else { return }
+            log.warning(
+                "login_refused",
+                [("address", .text(address)), ("reason", .text(reason)), ("repeated", .number(repeated))])
+        case .issuerSilent(let url, let reason):
+            guard let repeated = throttle.admit(url, now: now) else { return }
+            log.warning(
+                "login_keys_unread", [("url", .text(url)), ("reason", .text(reason)), ("repeated", .number(repeated))])
         case .backupEnded(let bytes, let milliseconds, let abortReason):
             let fields: [(StaticString, LogValue)] = [
                 ("bytes", .number(bytes)), ("milliseconds", .number(milliseconds)),

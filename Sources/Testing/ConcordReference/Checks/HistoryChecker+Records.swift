@@ -188,6 +188,12 @@ extension APIRequest {
             return body["steps"]?.elements.map {
                 "\($0["op"]?.string ?? "") \($0.setsACL ? "with acl " : "")\($0.key)"
             }
+        case "PUT /v1/auth/login-rules/{name}":
+            let lines: [(String, JSON?)] =
+                [("issuer ", body["issuer"]), ("audience ", body["audience"]), ("claim sub=", body["claims"]?["sub"])]
+                + (body["roles"]?.elements ?? []).map { ("role ", $0) }
+                + [("key ", body["keys"]?.elements.first?["kid"]), ("keys from ", body["keys_url"])]
+            return lines.compactMap { title, value in value?.string.map { title + $0 } }
         case "PUT /v1/auth/roles/{name}":
             return body["rights"]?.elements.map { right in
                 ["scope", "level", "prefix"].compactMap { right[$0]?.string }.joined(separator: ":")

@@ -42,7 +42,8 @@ extension RequestGenerator {
 
     func accessRequest() -> APIRequest {
         var request: APIRequest
-        switch below(20) {
+        switch below(23) {
+        case 20...: request = loginRuleRequest()
         case 0..<4: request = setRole(roleName())
         case 4..<7: request = createToken()
         case 7, 8:
@@ -66,6 +67,23 @@ extension RequestGenerator {
                 ? APIRequest("GET", "/v1/auth/roles/{name}", roleName())
                 : APIRequest("GET", "/v1/auth/tokens/{id}", tokenName())
         }
+        return request
+    }
+
+    private func loginRuleRequest() -> APIRequest {
+        guard chance(75) else { return APIRequest("GET", "/v1/auth/login-rules") }
+        var request = APIRequest(chance(70) ? "PUT" : "DELETE", "/v1/auth/login-rules/{name}", pick(["k", "n"]))
+        guard request.method == "PUT" else { return request }
+        let key: JSON = [
+            "kty": "OKP", "crv": "Ed25519", "kid": pick(["1", "2"]), "x": String(repeating: "A", count: 43),
+        ]
+        let keys: JSON = chance(50) ? ["keys": [key]] : ["keys_url": "https://issuer.example/keys"]
+        let claims: JSON = ["sub": pick(["a", "*"])]
+        let conditions: JSON = [
+            "issuer": maybe(70, "https://issuer.example"), "audience": "concord", "claims": claims,
+            "roles": pick([["r"], ["s"], ["r", "s"], ["admin"]]),
+        ]
+        request.document = conditions + keys
         return request
     }
 

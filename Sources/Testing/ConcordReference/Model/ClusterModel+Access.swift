@@ -16,8 +16,12 @@ struct Access {
     /// The rights of each role, as the API shows them.
     var roles: [String: [JSON]] = [:]
     var tokens: [String: Token] = [:]
+    /// As the API shows them.
+    var loginRules: [String: JSON] = [:]
     /// When a token for each certificate name was last revoked. The clients' certificates are older.
     var revokedCertificates: [String: Int] = [:]
+
+    static func roles(of rule: JSON) -> [String] { rule["roles"]?.elements.compactMap(\.string) ?? [] }
 
     var isEnabled: Bool { !roles.isEmpty }
 
@@ -33,7 +37,10 @@ extension ClusterModel {
         let id = request.names.first ?? request.body["id"]?.string ?? "admin"
         let issued = request.body["secret"]?.string.map { "concord_\(id)_\($0)" } ?? command?.issuedToken
         var reply = ModelReply(200, ["id": id, "revision": nextRevision])
-        guard featureLevel >= 7 || request.body["trust_earlier"] == nil else {
+        guard
+            featureLevel >= 7
+                || request.body["trust_earlier"] == nil && request.template != "/v1/auth/login-rules/{name}"
+        else {
             throw .problem("conflict", ["retryable": true])
         }
         guard access.isEnabled || request.template == "/v1/auth/init" else { throw .problem("conflict") }
@@ -48,7 +55,12 @@ extension ClusterModel {
         case "DELETE /v1/auth/roles/{name}":
             guard id != "admin" else { throw .problem("conflict") }
             guard access.roles.removeValue(forKey: id) != nil else { throw .problem("not_found") }
-            guard !access.tokens.values.contains(where: { $0.roles.contains(id) }) else { throw .problem("conflict") }
+            guard !access.tokens.values.contains(where: { $0.roles.contains(id) }),
+                !access.loginRules.values.contains(where: { Access.roles(of: $0).contains(id) })
+            else { throw .problem("conflict") }
+        case "PUT /v1/auth/login-rules/{name}": try setLoginRule(id, request.body)
+        case "DELETE /v1/auth/login-rules/{name}":
+            guard access.loginRules.removeValue(forKey: id) != nil else { throw .problem("not_found") }
         case "PUT /v1/auth/tokens/{id}":
             let certificate = request.body["certificate"]?.string
             guard access.tokens[id] == nil,
@@ -70,10 +82,23 @@ extension ClusterModel {
         return reply
     }
 
+    private mutating func setLoginRule(_ name: String, _ body: JSON) throws(ModelReply) {
+        guard Access.roles(of: body).allSatisfy({ access.roles[$0] != nil }) else { throw .problem("not_found") }
+        access.loginRules[name] = [
+            "name": name, "issuer": body["issuer"], "audience": body["audience"], "claims": body["claims"],
+            "roles": body["roles"], "keys_url": body["keys_url"],
+            "key_ids": body["keys"]?.elements.compactMap { $0["kid"] } ?? [],
+        ]
+    }
+
     private mutating func initialize(_ body: JSON, id: String, _ issued: String?) throws(ModelReply) {
         guard access.isEnabled == (body["reset"]?.isTrue ?? false) else { throw .problem("conflict") }
         for (id, token) in access.tokens where allows(ModelCaller(id: id, roles: token.roles), "auth", "admin") {
             revoke(id)
+        }
+        for (name, rule) in access.loginRules
+        where allows(ModelCaller(id: name, roles: Access.roles(of: rule)), "auth", "admin") {
+            access.loginRules[name] = nil
         }
         guard access.tokens[id] == nil else { throw .problem("conflict") }
         access.tokens[id] = Access.Token(text: issued, roles: ["admin"])
@@ -126,6 +151,7 @@ extension ClusterModel {
         let (name, after) = (request.names.first ?? "", request["next"] ?? "")
         switch request.template {
         case "/v1/auth/roles": return ["roles": access.roles.keys.filter { $0 > after }.sorted().map(role)]
+        case "/v1/auth/login-rules": return ["rules": access.loginRules.sorted { $0.key < $1.key }.map(\.value)]
         case "/v1/auth/tokens":
             return ["tokens": access.tokens.keys.filter { $0 > after }.sorted().map(document(ofToken:))]
         case "/v1/auth/roles/{name}" where access.roles[name] != nil: return role(name)

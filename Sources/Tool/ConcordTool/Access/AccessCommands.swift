@@ -176,8 +176,7 @@ extension Tool {
             outcomeUnknown: true)
     }
 
-    private func changeAccess(_ method: String, _ path: String, _ body: [UInt8]?) async throws(ConcordError) -> ExitCode
-    {
+    func changeAccess(_ method: String, _ path: String, _ body: [UInt8]?) async throws(ConcordError) -> ExitCode {
         if let name = parsed[AccessDeclaration.out], AtomicFile.kind(of: name) ?? .regular != .regular {
             return failUsage("'--out' replaces only a regular file, not a directory, link or device")
         }
@@ -288,7 +287,7 @@ extension Tool {
             list, ["NAME", "RIGHTS"], list.roles.map { [$0.name, $0.rights.map(\.text).joined(separator: ",")] })
     }
 
-    private func show(_ document: some Encodable, _ titles: [String], _ rows: [[String]]) -> ExitCode {
+    func show(_ document: some Encodable, _ titles: [String], _ rows: [[String]]) -> ExitCode {
         var table = TextTable(titles.map { ($0, .left) })
         for row in rows { table.append(row.map { Tool.sanitized($0) }) }
         console.write([UInt8]((isJSON ? ToolJSON.text(of: document) + "\n" : table.text(console.style)).utf8))

@@ -104,7 +104,7 @@ enum AccessDeclaration {
                     .init("role set app --allow kv:write:/app/,locks:write:/app/,leases:write", "Nodes and locks")
                 ]),
             CommandDeclaration(
-                "delete", summary: "Deletes a role that no token has.", arguments: [name],
+                "delete", summary: "Deletes a role that no token or login rule has.", arguments: [name],
                 examples: [.init("role delete anonymous", "Require a token for everything")]),
             CommandDeclaration("list", summary: "Lists the roles.", examples: [.init("role list", "List them all")]),
         ])

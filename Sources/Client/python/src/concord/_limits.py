@@ -35,7 +35,7 @@ CONNECTION_IDLE_MAX = 60.0
 LOOKUP_PATIENCE = 0.1
 # How long a replaced token file may go unnoticed while the old token still works.
 TOKEN_REREAD = 10.0
-TOKEN_FILE_BYTES_MAX = 4096
+TOKEN_FILE_BYTES_MAX = 8192
 
 # The part of the TTL in which work may begin. The rest is the margin in which it must end.
 USABLE = 0.8

@@ -20,7 +20,7 @@ _ENDPOINT = re.compile(
     r"(?::(?P<port>\d{1,5}))?(?P<prefix>(?:/[\w.~:@-]+)*)/?",
     re.ASCII | re.IGNORECASE,
 )
-_TOKEN = re.compile(r"concord_[A-Za-z0-9][\w.:@-]*_[0-9a-fA-F]{64}", re.ASCII)
+_TOKEN = re.compile(r"concord_[A-Za-z0-9][\w.:@-]*_[0-9a-fA-F]{64}|e[wy][\w-]{10,}\.[\w-]+\.[\w-]*", re.ASCII)
 
 
 def _variable(name: str) -> str | None:
@@ -89,7 +89,8 @@ class AccessToken:
         text = data.strip()
         if len(data) > limits.TOKEN_FILE_BYTES_MAX or not _TOKEN.fullmatch(text):
             raise ValueError(
-                f"{source} must hold one token and nothing else, in UTF-8: concord_, an id, _ and 64 hex digits"
+                f"{source} must hold one token and nothing else, in UTF-8: concord_, an id, _ and 64 hex digits,"
+                " or a JSON Web Token"
             )
         return text
 

@@ -163,7 +163,8 @@ import Testing
             switch notice {
             case .audit(let entry): [entry.path] + entry.details
             case .slowRequest(let request): [request.path]
-            case .registrationRefused(_, let reason): [reason]
+            case .registrationRefused(_, let reason), .loginRefused(_, let reason), .issuerSilent(_, let reason):
+                [reason]
             case .clientDropped, .backupEnded: []
             }
         }

@@ -2,6 +2,7 @@
 import time
 from pathlib import Path
 
+from clusters import Concord
 from control_plane import API_SERVER, SERVER, ControlPlane, program
 from launcher import ENVIRONMENT, PROGRAMS, Member, Process, check, client_settings, form_secure, typed, until
 
@@ -25,7 +26,7 @@ def main() -> None:
     def logins() -> int:
         return sum(Path(f"{member.name}.audit").read_text().count("subject system:") for member in members)
 
-    plane = ControlPlane([Member("store").start()])
+    plane = ControlPlane([Concord("store").start()])
     plane.start_api_server()
     members = form_secure([Member(name, flags=["--audit-log", f"{name}.audit"]) for name in "abc"])
     admin = members[0].at_highest_level().concord

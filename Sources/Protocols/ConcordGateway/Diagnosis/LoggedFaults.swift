@@ -52,7 +52,8 @@ package struct LoggedFaults: Sendable {
         case "peer_refused", "peer_handshake_timeout", "peer_connections_exhausted", "leader_limps", "leadership_stays":
             (.repeated, true)
         // These tell of one request or moment.
-        case "slow_request", "slow_turn", "backup_cut", "registration_refused", "recovered": (.omitted, false)
+        case "slow_request", "slow_turn", "backup_cut", "registration_refused", "login_refused", "recovered":
+            (.omitted, false)
         // A sound member may start with these.
         case "debug_build", "formed_alone", "peer_address_differs", "cluster_flag_ignored", "few_open_files_allowed":
             (.omitted, false)

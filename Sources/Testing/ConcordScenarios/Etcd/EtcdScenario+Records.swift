@@ -55,7 +55,8 @@ extension EtcdScenario {
             case .backupEnded(_, _, let reason): lines.append("backup \(reason ?? "ended")")
             case .clientDropped(let event, _, _): lines.append("\(event)")
             case .slowRequest: lines.append("slow request")
-            case .registrationRefused(_, let reason): lines.append(reason)
+            case .registrationRefused(_, let reason), .loginRefused(_, let reason), .issuerSilent(_, let reason):
+                lines.append(reason)
             }
         }
         try require(lines.sorted() == records.lines.sorted(), "the logs have \(lines), not \(records.lines)")

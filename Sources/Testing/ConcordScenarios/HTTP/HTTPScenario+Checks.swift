@@ -192,7 +192,8 @@ extension HTTPScenario {
             case .backupEnded(let bytes, let milliseconds, let reason):
                 "backup \(bytes) \(milliseconds) \(reason == nil ? "sent" : "aborted")"
             case .clientDropped(_, _, let reason): reason
-            case .registrationRefused(let address, _): "refused \(address)"
+            case .registrationRefused(let address, _), .loginRefused(let address, _): "refused \(address)"
+            case .issuerSilent(let url, _): "silent \(url)"
             }
         }
         try compare(lines, exchange(&records.notices, with: []), "the logs")

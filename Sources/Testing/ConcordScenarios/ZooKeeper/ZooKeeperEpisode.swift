@@ -178,7 +178,7 @@ final class ZooKeeperEpisode: Forking {
             case .slowRequest(let slow):
                 lines[String(slow.address?.split(separator: ":").last ?? ""), default: []].append(
                     "\(slow.method) \(slow.path) \(slow.result ?? "") \(slow.milliseconds) \(slow.queuedMilliseconds)")
-            case .backupEnded, .registrationRefused: lines[""] = []
+            case .backupEnded, .registrationRefused, .loginRefused, .issuerSilent: lines[""] = []
             }
         }
         return lines

@@ -13,12 +13,12 @@ enum LoginRuleDeclaration {
     static let claims = OptionalFlag(
         "claim",
         ValueParser<[[String]]>(
-            placeholder: "NAME=VALUE", expectation: "a name, = and a value, such as sub=system:serviceaccount:shop:*",
+            placeholder: "NAME=VALUE,…", expectation: "a name, = and a value, such as sub=system:serviceaccount:shop:*",
             isRepeatable: true
         ) { text in
-            let parts = text.split(separator: "=", maxSplits: 1).map(String.init)
-            return parts.count == 2 ? [parts] : nil
-        }, help: "A claim that the tokens must have. NAME may be a JSON pointer, and VALUE may end with *.")
+            let claims = text.split(separator: ",").map { $0.split(separator: "=", maxSplits: 1).map(String.init) }
+            return claims.allSatisfy { $0.count == 2 } ? claims : nil
+        }, help: "The claims that the tokens must have. NAME may be a JSON pointer, and VALUE may end with *.")
     static let roles = OptionalFlag("role", .list(of: .text.named("ROLE")), help: "The roles of those who log in.")
     static let keys = OptionalFlag(
         "keys", .path(), help: "A file with the issuer's public keys, as a JSON Web Key Set.")

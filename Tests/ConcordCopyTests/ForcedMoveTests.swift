@@ -29,22 +29,27 @@ import Testing
         #expect(scene.perform(.lock(session: 2), on: .target) == .done)
     }
 
-    @Test(arguments: [true, false], [true, false])
-    func `a lock delay that no listing of sessions has shown runs out first`(isImport: Bool, precedesCommand: Bool)
+    /// Without steps, the session precedes the command. With 0, no reading shows it.
+    @Test(
+        arguments: [true, false],
+        [(steps: nil, deletes: false), (nil, true), (0, false), (6, false), (6, true)] as [(steps: Int?, deletes: Bool)]
+    )
+    func `the lock delay of a session that has ended is kept`(isImport: Bool, session: (steps: Int?, deletes: Bool))
         throws
     {
         let scene = ConsulScene(seed: 1, isImport: isImport)
         let source = scene.model(on: .source)
         var copier = scene.makeCopier()
-        if !precedesCommand { try scene.run(&copier) { $0.stage == .following } }
-        source.open("1", .init(node: "gone", ttl: 30_000, delay: 60_000, deletes: false))
+        if session.steps != nil { try scene.run(&copier) { $0.stage == .following } }
+        source.open("1", .init(node: "gone", ttl: 30_000, delay: 60_000, deletes: session.deletes))
         #expect(source.apply("lock", "lock", session: "1"))
-        if !precedesCommand { try scene.run(&copier, steps: 6) }
+        try scene.run(&copier, steps: session.steps ?? 0)
         source.destroy("1")
         let end = scene.now + 60_000
         copier.goal = .force
         #expect(try scene.run(&copier))
         #expect(scene.perform(.open(session: 2, seconds: 100), on: .target) == .done)
+        #expect((scene.model(on: .target).contents["lock"] == nil) == session.deletes)
         #expect(scene.now >= end || scene.perform(.lock(session: 2), on: .target) == .refused)
     }
 }

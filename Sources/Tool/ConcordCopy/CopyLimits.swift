@@ -43,6 +43,8 @@ package enum CopyLimits {
     /// The steps of a transaction in Consul before 1.14, and the bytes that they may have beside the marker.
     static let consulStepsMax = 64
     static let consulTransactionBytes = 480 << 10
+    /// So many of the longest names fit a transaction.
+    static let consulKeysPerProbe = 16
     package static let consulRequestsAtOnce = 16
     /// How long the requests that agents have passed on to Consul may take when the keys switch. Later ones fail.
     static let drainMilliseconds: UInt64 = 200

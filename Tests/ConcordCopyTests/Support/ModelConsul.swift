@@ -11,6 +11,7 @@ final class ModelConsul: ModelServer {
         var value: [UInt8] = []
         var flags: UInt64 = 0
         var session: String?
+        var lockIndex: UInt64 = 0
         var index: UInt64 = 0
     }
 
@@ -73,7 +74,9 @@ final class ModelConsul: ModelServer {
         guard let session = sessions.removeValue(forKey: id) else { return }
         index += 1
         for (key, entry) in entries where entry.session == id {
-            store(session.deletes ? nil : Entry(value: entry.value, flags: entry.flags), at: key)
+            store(
+                session.deletes ? nil : Entry(value: entry.value, flags: entry.flags, lockIndex: entry.lockIndex),
+                at: key)
             lockDelays[key] = now + session.delay
         }
     }
@@ -120,6 +123,7 @@ final class ModelConsul: ModelServer {
                 var entry = entries[key] ?? Entry()
                 entry.value = step["Value"].string ?? []
                 entry.flags = step["Flags"].integer() ?? 0
+                if verb == "lock", entry.session == nil { entry.lockIndex += 1 }
                 if verb == "lock" { entry.session = step["Session"].string?.asText }
                 store(entry, at: key)
                 results.append(key)
@@ -150,6 +154,7 @@ final class ModelConsul: ModelServer {
         return [
             "Key": GoJSON(key), "Value": GoJSON(entry.value), "Flags": GoJSON(entry.flags),
             "Session": GoJSON(entry.session ?? ""), "ModifyIndex": GoJSON(entry.index),
+            "LockIndex": GoJSON(entry.lockIndex),
         ]
     }
 
@@ -163,7 +168,13 @@ final class ModelConsul: ModelServer {
             return response(GoJSON(rule.text), status: 403)
         }
         switch request.target {
-        case "txn": return transact(steps).map { response(["Results": .array($0)]) } ?? response(.null, status: 409)
+        case "txn":
+            if let results = transact(steps) { return response(["Results": .array(results)]) }
+            let delayed = steps.enumerated().filter {
+                $1["Verb"].string?.asText == "lock" && now < lockDelays[$1["Key"].string ?? []] ?? 0
+            }
+            return response(
+                ["Errors": .array(delayed.map { ["OpIndex": GoJSON($0.offset), "What": "lock delay"] })], status: 409)
         case "session/list":
             return response(
                 .array(sessions.sorted { $0.key < $1.key }.map { Self.json(of: $1, id: $0) }),

@@ -338,6 +338,47 @@ def narrowed_rights() -> None:
     identity(dismissed)
 
 
+def changing_tokens() -> None:
+    """During an import, a legacy token is made, a job's service is away, and Concord takes a token's role."""
+    estate, _ = start(0)
+    jobs = estate.token("jobs", 'service_prefix "job" { policy = "write" }')
+    estate.call("PUT", "catalog/register", {"Node": "far", "Address": "10.9.0.1", "Service": {"Service": "job1"}})
+    importer = estate.follow("import-consul")
+    for _ in range(6):
+        estate.call("PUT", "acl/create", {"Type": "client", "Rules": 'key "a" { policy = "read" }'})
+        time.sleep(0.4)
+    estate.call("PUT", "catalog/deregister", {"Node": "far"})
+    caller = estate.members[0].call("GET", "/v1/auth/whoami", headers={"Authorization": f"Bearer {estate.app_token}"})
+    estate.admin("token", "update", caller["id"], "--role", "agent")
+    importer.force()
+    equal(estate.members[0].get(f"/v1/auth/tokens/{caller['id']}")["roles"], ["agent"], "the roles")
+    rights = estate.members[0].call("GET", "/v1/auth/whoami", headers={"Authorization": f"Bearer {jobs}"})["rights"]
+    equal([right.get("prefix") for right in rights], ["/job1/"], "the rights on a stopped job")
+
+
+def ended_sessions() -> None:
+    """Sessions end just before each switch: one takes its key along, and one lives for a moment."""
+    def hold(key: str, **fields: str) -> tuple[str, bool]:
+        session = machine.call("PUT", "session/create", {"LockDelay": "40s", **fields})["ID"]
+        return session, machine.call("PUT", f"kv/{key}?acquire={session}", "held")
+
+    estate, (machine,) = start(1)
+    for command in ("import-consul", "export-consul"):
+        follower = estate.follow(command)
+        if command == "import-consul":
+            machine.to_concord(follower)
+        gone = hold(f"{command}/gone", Behavior="delete")[0]
+        time.sleep(2)
+        for session in gone, hold(f"{command}/brief")[0]:
+            machine.call("PUT", f"session/destroy/{session}")
+        follower.tell("force")
+        until(lambda: follower.out, lambda: f"the keys switch: {follower.err}")  # noqa: B023
+        rivals = [hold(f"{command}/{name}") for name in ("gone", "brief")]
+        equal([is_locked for _, is_locked in rivals], [False, False], f"the locks after {command}")
+        equal(machine.call("GET", f"kv/{command}/?keys"), [f"{command}/brief"], "the keys")
+        time.sleep(62 * (command == "import-consul"))
+
+
 def lookups_of_writers() -> None:
     """Where anonymous callers see no catalog, a token that only writes a service comes to see it only on request."""
     def rights() -> str:
@@ -355,9 +396,9 @@ def lookups_of_writers() -> None:
 
 def monitored() -> None:
     """The members take over the checks of consul-esm, which Consul still has after the way back."""
-    def register(name: str, port: int) -> None:
+    def register(name: str, port: int, at: Estate | Machine) -> None:
         definition = {"HTTP": f"http://{machine.host}:{port}/", "Interval": "1s", "Timeout": "1s"}
-        estate.call("PUT", "catalog/register", {
+        at.call("PUT", "catalog/register", {
             "Node": name, "Address": machine.host, "NodeMeta": {"external-node": "true"},
             "Service": {"Service": name, "Port": port},
             "Checks": [{"Name": "up", "ServiceID": name, "Status": "passing", "Definition": definition},
@@ -365,16 +406,22 @@ def monitored() -> None:
 
     estate = Estate(1, "--probe-allow", f"10.0.0.0/8:{WEB_PORT}")
     machine = estate.add_machine("m0")
-    register("shop", WEB_PORT)
-    register("banned", 81)
+    for name, port in ("shop", WEB_PORT), ("again", WEB_PORT), ("banned", 81):
+        register(name, port, estate)
+    estate.call("PUT", "catalog/register", {
+        "Node": "dead", "Address": "10.9.0.1", "NodeMeta": {"external-node": "true"}, "Service": {"Service": "dead"},
+        "Check": {"Name": "ping", "CheckID": "externalNodeHealth", "Status": "critical"}})
     importer = estate.follow("import-consul")
     importer.says("may not probe")
     machine.to_concord(importer)
     importer.force(3)
     for name in ("shop", "banned"):
         expect([machine], name, [machine.host])
+    machine.call("PUT", "catalog/deregister", {"Node": "again"})
+    register("again", WEB_PORT, machine)
     machine.web.kill()
-    expect([machine], "shop", [])
+    for name in ("shop", "again", "dead"):
+        expect([machine], name, [])
     once(estate, "export-consul", "--force", code=3)
     equal([one["Definition"].get("HTTP") for one in estate.call("GET", "health/checks/shop")],
           [f"http://{machine.host}:{WEB_PORT}/"], "the definitions in Consul")
@@ -440,7 +487,8 @@ def large(keys: int = 100_000) -> None:
 
 
 CASES = [machines_there_and_back, catalogs, forgotten, wiped, strays_on_the_way_back, sessions, missed_steps,
-         way_back_forgets_nothing, narrowed_rights, lookups_of_writers, monitored, outages, large]
+         way_back_forgets_nothing, narrowed_rights, changing_tokens, ended_sessions, lookups_of_writers, monitored,
+         outages, large]
 
 
 def install(case: str) -> None:

@@ -150,5 +150,23 @@ def second_run_back() -> None:
     check("leaver" not in run(*etcdctl(etcd), "user", "list"), "a revoked token has a user")
 
 
+def taken_away() -> None:
+    """What Concord takes from users during an import comes back neither at its end, nor from the old etcd."""
+    (member,), (etcd, url, before) = secured_cluster("a"), source_with_users()
+    words = ["--endpoints", member.url, *SECURED]
+    copy = following(*words, "import-etcd", "--from", url, *certificate("source", "root"))
+    member.concord("token", "revoke", "blind")
+    member.concord("token", "update", "patroni@prod", "--role", "range")
+    copy.force()
+    check("blind" not in member.concord("token", "list"), "a revoked user is back")
+    check(rights(member, "patroni@prod") < before["patroni@prod"], "a user has its role again")
+    run(*etcdctl(etcd), "del", "", "--prefix")
+    export = [*words, "export-etcd", "--to", url, *certificate("target", "root"), "--allow-lower-revisions", "--force"]
+    check("narrowed them: blind, patroni@prod." in concord(*export, code=1), "the users are not named")
+    for user in "blind", "patroni@prod":
+        run(*etcdctl(etcd), "user", "delete", user)
+    concord(*export)
+
+
 install = install_etcd
-CASES = [both_ways, prefix, open_target, special_names, second_run_back]
+CASES = [both_ways, prefix, open_target, special_names, second_run_back, taken_away]

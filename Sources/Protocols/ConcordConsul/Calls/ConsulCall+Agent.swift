@@ -50,9 +50,9 @@ extension ConsulCall {
     }
 
     private func registerInCatalog(_ fields: Fields, _ name: [UInt8], keeping address: [UInt8]?) throws(ConsulReply) {
-        let bridge = isOfMove ? RegistrationReader(address: callerAddress, allowList: settings.probeAllowList) : nil
-        let work: @Sendable () throws(ConsulReply) -> [ConsulRegistration] = { () throws(ConsulReply) in
-            try RegistrationReader.catalog(fields, node: name, keeping: address, bridge: bridge)
+        let prober = RegistrationReader(address: callerAddress, allowList: settings.probeAllowList)
+        let work: @Sendable () throws(ConsulReply) -> [ConsulRegistration] = { [isOfMove] () throws(ConsulReply) in
+            try RegistrationReader.catalog(fields, node: name, keeping: address, prober: prober, isOfMove: isOfMove)
         }
         try compute(isLarge: request.body.count > ConsulCallLimits.inlineBodyBytes, work) { [self] registrations in
             unlessForeign(node: name) { [self] in writeInTurn(registrations[...]) }

@@ -5,6 +5,15 @@ import ConcordText
 
 /// A check in a registration.
 struct CheckReader {
+    /// What counts of the `Definition` of a check in the catalog, which Consul itself only shows. The reader says what the members may probe.
+    enum DefinitionUse {
+        case none
+        /// The members take the place of `consul-esm`, where they may.
+        case probe(RegistrationReader)
+        /// For a move, a TTL counts too, and a probe that is not allowed is refused.
+        case whole(RegistrationReader)
+    }
+
     private let fields: Fields
     private let id: [UInt8]
     private let title: [UInt8]
@@ -35,19 +44,28 @@ struct CheckReader {
     }
 
     /// Adds a check of the catalog, which keeps the status that its registration states.
-    /// - Parameter bridge: is given if the check's `Definition` counts, and says what the members may probe.
-    func addStatedCheck(to registration: inout ConsulRegistration, bridge: RegistrationReader?) throws(ConsulReply) {
+    func addStatedCheck(to registration: inout ConsulRegistration, _ use: DefinitionUse) throws(ConsulReply) {
         let shown: GoJSON = ["Type": GoJSON(try fields.bytes("Type")), "Output": GoJSON(try fields.bytes("Output"))]
-        let definition = try Fields(bridge == nil ? .null : fields["Definition"], named: "Definition")
-        let ttl = try definition.milliseconds("TTL")
-        var source = CheckDefinition.Source.reported(ttlMilliseconds: ttl > 0 ? ttl : nil)
-        let defined = try CheckReader(definition, id: id, title: title)
-        if let bridge, var probe = try defined.probe(bridge) {
-            probe.acceptsRefusal = try definition.flag("AcceptsRefusal")
-            source = .probed(probe, try definition.milliseconds("Interval") > 0 ? defined.schedule() : ProbeSchedule())
+        var (source, definition) = (
+            CheckDefinition.Source.reported(ttlMilliseconds: nil), try Fields(.null, named: "Definition")
+        )
+        switch use {
+        case .none: break
+        case .probe(let reader): source = (try? definedSource(reader)) ?? source
+        case .whole(let reader):
+            definition = try Fields(fields["Definition"], named: "Definition")
+            let ttl = try definition.milliseconds("TTL")
+            source = try definedSource(reader) ?? .reported(ttlMilliseconds: ttl > 0 ? ttl : nil)
         }
         try add(source, showing: shown, to: &registration)
         try CheckReader.addRemoval(of: definition, to: &registration)
+    }
+
+    private func definedSource(_ reader: RegistrationReader) throws(ConsulReply) -> CheckDefinition.Source? {
+        let defined = try CheckReader(Fields(fields["Definition"], named: "Definition"), id: id, title: title)
+        guard var probe = try defined.probe(reader) else { return nil }
+        probe.acceptsRefusal = try defined.fields.flag("AcceptsRefusal")
+        return .probed(probe, try defined.fields.milliseconds("Interval") > 0 ? defined.schedule() : ProbeSchedule())
     }
 
     func addAgentCheck(to registration: inout ConsulRegistration, _ reader: RegistrationReader) throws(ConsulReply) {

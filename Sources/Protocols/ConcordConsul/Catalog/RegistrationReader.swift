@@ -100,9 +100,12 @@ struct RegistrationReader: Sendable {
 
     /// Reads `PUT /v1/catalog/register`.
     /// - Parameter kept: the address of the node, if it exists and is to stay as it is.
-    /// - Parameter bridge: the caller, if it is a move. Then a check's `Definition` counts, which Consul only shows.
+    /// - Parameter prober: says what the members may probe.
     /// - Returns: one registration for each check of the node, and then one for the rest.
-    static func catalog(_ fields: Fields, node: [UInt8], keeping kept: [UInt8]?, bridge: RegistrationReader? = nil)
+    static func catalog(
+        _ fields: Fields, node: [UInt8], keeping kept: [UInt8]?, prober: RegistrationReader? = nil,
+        isOfMove: Bool = false
+    )
         throws(ConsulReply)
         -> [ConsulRegistration]
     {
@@ -123,6 +126,9 @@ struct RegistrationReader: Sendable {
             ]
             registration.nodeDocument = try document.stored(as: "the node")
         }
+        let isMonitored = fields["NodeMeta"]["external-node"].string?.text == "true"
+        let use: CheckReader.DefinitionUse =
+            prober.map { isOfMove ? .whole($0) : isMonitored ? .probe($0) : .none } ?? .none
         let ofNode = registration
         var nodeChecks: [ConsulRegistration] = []
         if !fields["Service"].isNull {
@@ -144,7 +150,7 @@ struct RegistrationReader: Sendable {
                     throw ConsulReply(400, "a node may have \(NodeChecks.countMax) checks of its own")
                 }
                 var single = ofNode
-                try reader.addStatedCheck(to: &single, bridge: bridge)
+                try reader.addStatedCheck(to: &single, use)
                 nodeChecks.append(try single.ofWholeNode())
                 continue
             }
@@ -152,7 +158,7 @@ struct RegistrationReader: Sendable {
                 throw .unsupported("checks of several services in one registration")
             }
             registration.serviceID = try serviceID.asName("ServiceID")
-            try reader.addStatedCheck(to: &registration, bridge: bridge)
+            try reader.addStatedCheck(to: &registration, use)
         }
         return nodeChecks + [registration]
     }

@@ -27,6 +27,8 @@ package final class ConsulFence: SourceFence {
     private var lockChanges = 0
     /// A session that had ended before the first listing may have left a lock delay until then.
     private var blindUntil: UInt64?
+    /// Until when each key may be in the lock delay of a session that no listing has shown.
+    private var suspects: [Key: UInt64] = [:]
     private var drainedAt: UInt64?
     private var now: UInt64 = 0
 
@@ -41,6 +43,7 @@ package final class ConsulFence: SourceFence {
     /// A session that ends before the word may still have its lock delay afterwards.
     package func tend(now: UInt64) throws(CopyFailure) {
         self.now = now
+        noteSuspects()
         let isDue = listedAt.map { now >= $0 + CopyLimits.leaseListMilliseconds } ?? true
         if isDue || lockChanges != source.lockChanges { try list() }
     }
@@ -106,17 +109,30 @@ package final class ConsulFence: SourceFence {
     /// its keys stay in their lock delay until its holder has noticed.
     func endLocks(at target: any RemoteConsul, run: UInt64) throws(CopyFailure) {
         try list()
-        for (_, session) in sessions.sorted(by: { $0.key < $1.key }) where !session.keys.isEmpty {
+        var ended: [Session] = []
+        for session in try sessions.sorted(by: { $0.key < $1.key }).map(\.value) + unlistedDelays() {
+            guard !session.isAlive else {
+                ended.append(session)
+                continue
+            }
+            // A key that has gone with its session is locked by one that takes it away again.
+            for isGone in [false, true] {
+                let json = session.json.setting(["Behavior": isGone ? "delete" : "release"])
+                let keys = session.keys.filter { (source.keys.entries[$0] == nil) == isGone }
+                ended.append(Session(json: json, keys: keys, seenAt: session.seenAt, isAlive: false))
+            }
+        }
+        for session in ended where !session.keys.isEmpty {
             let delay = session.isAlive ? max(session.delay, session.ttl) : session.seenAt + session.delay - now
             let isLong = session.isAlive && session.ttl > ConsulLimits.lockDelayMillisecondsMax
             let fields: GoJSON = [
-                "Name": session.json["Name"], "Behavior": session.isAlive ? session.json["Behavior"] : "release",
+                "Name": GoJSON(session.json["Name"].asText), "Behavior": session.json["Behavior"],
                 "Checks": .array([]), "NodeChecks": .array([]),
                 "LockDelay": GoJSON("\(isLong ? session.delay : max(delay, 1))ms"),
                 "TTL": GoJSON("\(isLong ? session.ttl : ConsulLimits.lockDelayMillisecondsMax)ms"),
             ]
             let id = try target.json(for: .put("session/create", fields, run: run))["ID"].asText
-            for name in session.keys {
+            for name in session.keys where !session.isAlive || source.keys.entries[name] != nil {
                 try lock(name, for: id, at: target, run: run)
             }
             guard isLong else {
@@ -130,10 +146,49 @@ package final class ConsulFence: SourceFence {
         }
     }
 
+    private func noteSuspects() {
+        guard !source.brieflyLocked.isEmpty else { return }
+        suspects = suspects.filter { $1 > now }
+        for name in exchange(&source.brieflyLocked, with: []) {
+            suspects[name] = now + ConsulLimits.lockDelayMillisecondsMax
+        }
+    }
+
+    /// Asks the source which suspects are in a lock delay. A lock by a session that does not exist changes nothing, and
+    /// Consul looks at the delays first.
+    private func unlistedDelays() throws(CopyFailure) -> [Session] {
+        noteSuspects()
+        let listed = Set(sessions.values.flatMap(\.keys))
+        let names = suspects.filter { $1 > now && !listed.contains($0) }.keys.sorted()
+        let parts = stride(from: 0, to: names.count, by: CopyLimits.consulKeysPerProbe).map {
+            Array(names[$0...].prefix(CopyLimits.consulKeysPerProbe))
+        }
+        let requests = parts.map { part -> RemoteRequest in
+            let steps = part.map { name -> GoJSON in
+                [
+                    "KV": [
+                        "Verb": "lock", "Key": GoJSON(name.consulKey),
+                        "Session": "00000000-0000-0000-0000-000000000000",
+                    ]
+                ]
+            }
+            return .put("txn", .array(steps), run: remote.isConcord ? claim.move.run : 0)
+        }
+        return zip(parts, try remote.send(requests)).flatMap { part, response in
+            let faults = GoJSON(stored: response.body)["Errors"].elements.filter {
+                $0["What"].asText.hasSuffix("lock delay")
+            }
+            return part.enumerated().filter { step, _ in faults.contains { $0["OpIndex"].integer() == step } }.map {
+                _, name in
+                let left = (suspects[name] ?? now) - now
+                return Session(json: ["LockDelay": GoJSON(left * 1_000_000)], keys: [name], seenAt: now, isAlive: false)
+            }
+        }
+    }
+
     /// A lock fails only if an earlier attempt has left it held or delayed, which serves as well.
     private func lock(_ name: Key, for session: String, at target: any RemoteConsul, run: UInt64) throws(CopyFailure) {
-        // A key that went with its session has a lock delay too, but locking it would bring it back.
-        guard let entry = source.keys.entries[name] else { return }
+        let entry = source.keys.entries[name] ?? ConsulKey(["Key": GoJSON(name.consulKey)])
         let change = CopiedChange(name: name, entry: entry)
         let step: GoJSON = [
             "KV": change.step(replacing: nil)["KV"].setting(["Verb": "lock", "Session": GoJSON(session)])

@@ -11,6 +11,8 @@ package struct ConsulKey: CopiedEntry, Sendable {
     let digest: UInt128
     let flags: UInt64
     let session: String?
+    /// How often it has been locked.
+    let lockIndex: UInt64
     var index: UInt64
 
     package var size: Int { name.count + value.count }
@@ -21,6 +23,7 @@ package struct ConsulKey: CopiedEntry, Sendable {
         digest = SipHash128.hash(value)
         flags = json["Flags"].asIndex
         session = json["Session"].asText.isEmpty ? nil : json["Session"].asText
+        lockIndex = json["LockIndex"].asIndex
         index = json["ModifyIndex"].asIndex
     }
 

@@ -35,6 +35,8 @@ package final class ConsulSource: CopySource {
     private var identity: String?
     /// Counts the keys that have been seen to get a new holder.
     private(set) var lockChanges = 0
+    /// The keys that have been locked and freed between two readings. The fence takes them away.
+    var brieflyLocked: Set<Key> = []
 
     package init(_ remote: any RemoteConsul) { keys = ConsulKeys(remote, keepsValues: true) }
 
@@ -60,6 +62,7 @@ package final class ConsulSource: CopySource {
             hasWriter: false)
         for (name, old, new) in changes {
             if let session = new?.session, session != old?.session { lockChanges += 1 }
+            if let new, new.session == nil, new.lockIndex > old?.lockIndex ?? 0 { brieflyLocked.insert(name) }
             // The end of a session releases or deletes its keys.
             if let old, old.session != nil, new?.session == nil, new?.hasContents(of: old) ?? true { continue }
             found.noteWriter(of: name)

@@ -77,7 +77,8 @@ package final class ConsulTokens {
             return warn("Concord has no access control, so Consul's tokens do not come along")
         }
         let tokens = try readTokens(in: heads[0])
-        let services = try consul.json(in: heads[3]).members.map(\.name)
+        // A service keeps its rights while it has no instance.
+        let services = try consul.json(in: heads[3]).members.map(\.name) + (claim.note.services ?? [])
         var translator = try readRoles(policies: heads[1], roles: heads[2], services: services, of: tokens)
         let (held, heldRoles) = (try list("tokens", by: "id"), try list("roles", by: "name"))
         var roles: [String: [RightDocument]] = [:]
@@ -107,7 +108,7 @@ package final class ConsulTokens {
         carried = roles
         let prefixes = Set(roles.values.joined().compactMap(\.prefix))
         claim.note.services = Array(
-            services.filter { prefixes.contains("/\($0)/") }.sorted().prefix(CopyLimits.notedNamesMax))
+            Set(services).filter { prefixes.contains("/\($0)/") }.sorted().prefix(CopyLimits.notedNamesMax))
         count = tokens.count { !$0.isAnonymous }
         claim.note.tokensIndex = max(
             claim.note.tokensIndex ?? 0, tokens.map { $0.json["CreateIndex"].asIndex }.max() ?? 0)
@@ -119,6 +120,10 @@ package final class ConsulTokens {
         if let held {
             // The operator may have given it further roles.
             let old = held["roles"].elements.map(\.asText)
+            guard old.contains(where: Self.isCarried) else {
+                warn("\(token.title) has lost its role in Concord, and no longer follows Consul's policies")
+                return nil
+            }
             let new = old.filter { !Self.isCarried($0) } + [role]
             let request = TokenRequest(roles: new, ttl: nil, requestsPerSecond: nil)
             return Set(old) == Set(new)
@@ -230,6 +235,9 @@ package final class ConsulTokens {
     private func read(_ kind: String, in list: ConsulResponse, by field: String) throws(CopyFailure) -> [GoJSON] {
         let items = try consul.json(in: list).elements.map {
             (id: $0[field].asText, key: "\(kind) \($0[field].asText) \($0["ModifyIndex"].asIndex)")
+        }
+        guard !items.contains(where: \.id.isEmpty) else {
+            throw .unavailable("Consul has yet to upgrade a legacy token")
         }
         let missing = items.filter { details[$0.key] == nil }
         for (item, response) in zip(missing, try consul.send(missing.map { .get("acl/\(kind)/\($0.id)") })) {

@@ -82,7 +82,16 @@ final class ExternalCopier {
                         ? fields : fields.adding(original?.selecting("Definition") ?? [:])
                 })
         }
-        let start = node.json.registration(named: node.name, mark: isLast ? nil : "copy")
+        let start = node.json.registration(named: node.name, mark: isLast ? nil : "copy").adding(
+            node.json.selecting("ID"))
+        let known = Set(held.map { $0["CheckID"].asText })
+        if !target.isConcord, node.isMonitored,
+            instances.contains(where: { checks(of: $0, on: node).contains { !known.contains($0["CheckID"].asText) } })
+        {
+            complain(
+                "Concord does not tell the definitions of checks, so register the external node \(node.name) again for consul-esm"
+            )
+        }
         return [.put("catalog/register", start.adding(["Checks": list(checks(of: node))]))]
             + instances.map { instance in
                 .put(
@@ -104,19 +113,18 @@ final class ExternalCopier {
             let ping = node.checks.first(where: { $0["CheckID"].asText == Self.pingID })
         else { return own }
         let (id, port) = (instance.service["ID"], instance.service["Port"].asIndex)
+        let check = ping.setting(["CheckID": GoJSON("\(Self.pingID):\(id.asText)"), "ServiceID": id])
         guard let port = UInt16(exactly: port), port > 0 else {
             complain(
-                "the external service \(id.asText) on \(node.name) has no port, so Concord cannot replace the pings of consul-esm"
+                "the external service \(id.asText) on \(node.name) has no port, so it keeps the status of its last ping"
             )
-            return own
+            return own + [check]
         }
         let definition: GoJSON = [
             "TCP": GoJSON(AuthorityText.text(address: node.json["Address"].asText, port: port)),
             "AcceptsRefusal": .bool(true),
         ]
-        return own + [
-            ping.setting(["CheckID": GoJSON("\(Self.pingID):\(id.asText)"), "ServiceID": id, "Definition": definition])
-        ]
+        return own + [check.setting(["Definition": definition])]
     }
 
     private func removals(

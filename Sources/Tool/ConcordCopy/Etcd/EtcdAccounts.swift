@@ -46,6 +46,33 @@ package struct EtcdAccounts: Equatable {
     }
 }
 
+extension EtcdAccounts {
+    /// Returns those of some users that have a permission here which they lack in other accounts.
+    package func users(among names: [String], exceeding others: EtcdAccounts) -> [String] {
+        names.filter {
+            !others.permissions(of: $0).contains(.all) && !permissions(of: $0).isSubset(of: others.permissions(of: $0))
+        }
+    }
+
+    private func permissions(of user: String) -> Set<RemotePermission> {
+        Set((users[user] ?? []).flatMap { roles[$0] ?? [] })
+    }
+
+    /// Leaves out what a target had been given, and has lost since.
+    fileprivate func without(lossesFrom given: EtcdAccounts, to held: EtcdAccounts) -> EtcdAccounts {
+        func kept<Part>(_ table: KeyPath<EtcdAccounts, [String: Set<Part>]>) -> [String: Set<Part>] {
+            var kept = self[keyPath: table]
+            for (name, parts) in given[keyPath: table] {
+                kept[name] = held[keyPath: table][name].flatMap { kept[name]?.subtracting(parts.subtracting($0)) }
+            }
+            return kept
+        }
+        var accounts = self
+        (accounts.roles, accounts.users) = (kept(\.roles), kept(\.users))
+        return accounts
+    }
+}
+
 extension KeyScope {
     fileprivate func parts(of permission: RemotePermission) -> [RemotePermission] {
         let range = EtcdRange(permission.key, end: permission.end)
@@ -57,12 +84,17 @@ extension KeyScope {
     }
 }
 
-/// Makes a target's users and roles equal to a source's. It changes only those that it has made.
+/// Makes a target's users and roles equal to a source's. It changes only those that it has made, and returns
+/// nothing to them that somebody has taken away in the target.
 package struct AccountCopy {
     package private(set) var users: Set<String>
     package private(set) var roles: Set<String>
     private let target: any RemoteEtcd
     private let password: () -> [UInt8]?
+    /// What this run has copied last.
+    private var given: EtcdAccounts?
+    /// The users that an earlier run has made.
+    private let inherited: [String]
     /// Those that cannot be copied, each with its reason.
     package private(set) var misfits: [String] = []
 
@@ -70,17 +102,21 @@ package struct AccountCopy {
     package init(to target: any RemoteEtcd, note: MoveNote?, password: @escaping () -> [UInt8]?) {
         self.target = target
         self.password = password
-        users = Set(note?.users ?? [])
+        inherited = note?.users ?? []
+        users = Set(inherited)
         roles = Set(note?.roles ?? [])
     }
 
     /// - Parameter save: is told of new names before they are made.
     /// - Returns: false if the target does not let the caller manage its users.
-    package mutating func copy(_ wanted: EtcdAccounts, save: (AccountCopy) throws(CopyFailure) -> Void)
+    package mutating func copy(_ source: EtcdAccounts, save: (AccountCopy) throws(CopyFailure) -> Void)
         throws(CopyFailure) -> Bool
     {
         guard let held = try EtcdAccounts(at: target) else { return false }
-        misfits = []
+        let wanted = given.map { source.without(lossesFrom: $0, to: held) } ?? source
+        misfits = (given == nil ? wanted.users(among: inherited, exceeding: held) : []).map {
+            "the user '\($0)' gets the source's rights, which it lacked in \(target.name); take them away again if that was meant"
+        }
         roles.formUnion(wanted.roles.keys.filter { held.roles[$0] == nil })
         users.formUnion(wanted.users.keys.filter { held.users[$0] == nil })
         try save(self)
@@ -98,6 +134,7 @@ package struct AccountCopy {
         for name in roles.sorted() where wanted.roles[name] == nil && held.roles[name] != nil {
             try change(.deleteRole(Array(name.utf8)), of: "role", name)
         }
+        given = source
         return true
     }
 

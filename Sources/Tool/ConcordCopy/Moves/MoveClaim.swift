@@ -61,7 +61,7 @@ package final class MoveClaim {
     }
 
     /// Returns the finished move by which these keys have come from the other side.
-    func findArrival() throws(CopyFailure) -> Move? { try survey().others.first { $0.direction == .inward } }
+    package func findArrival() throws(CopyFailure) -> Move? { try survey().others.first { $0.direction == .inward } }
 
     private func survey() throws(CopyFailure) -> (same: Move?, others: [Move]) {
         let all = try register.moves()

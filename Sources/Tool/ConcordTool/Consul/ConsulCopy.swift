@@ -72,13 +72,13 @@
                     if tool.parsed[ToolDeclaration.allowsLookups] { claim.note.allowsLookups = true }
                     try tokens.carryIn(now: now, isLast: isLast)
                 } else {
-                    if !hasBegun || isLast { try tokens.carryRevocationsBack() }
                     if now >= comparedUntil, claim.move.stage == .copying {
                         if let text = try complaint(about: tokens) {
                             throw hasBegun ? .unavailable(text) : .refused(text)
                         }
                         comparedUntil = now + Self.revocationsMilliseconds
                     }
+                    if !hasBegun || isLast { try tokens.carryRevocationsBack() }
                 }
                 if !hasBegun {
                     // Whoever replaces Concord's keys replaces its external services too.

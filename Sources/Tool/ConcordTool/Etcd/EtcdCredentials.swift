@@ -42,6 +42,7 @@
                 )
                 wanted.users[name] = nil
             }
+            if isExport { try refuseFormerUsers(beyond: wanted) }
             // etcd never lets a user without a password get one.
             let password = {
                 isExport ? Array(TokenText.secret(of: (0..<24).map { _ in .random(in: 0...255) }).utf8) : nil
@@ -67,6 +68,20 @@
             if wanted.roles[all.rootStandIn] != nil, copy.roles.contains(all.rootStandIn) {
                 say("Administrators get the role \(all.rootStandIn), which covers only the keys that move.")
             }
+        }
+
+        /// The etcd that the keys came from still has its users as they were then.
+        private func refuseFormerUsers(beyond wanted: EtcdAccounts) throws(CopyFailure) {
+            guard claim.hasBegun, let held = try EtcdAccounts(at: to)?.narrowed(to: scope, dropsIdle: true) else {
+                return
+            }
+            let former = (MoveNote(of: try claim.findArrival()).users ?? []).filter {
+                $0 != "root" && claim.note.users?.contains($0) != true
+            }
+            guard case let wider = held.users(among: former, exceeding: wanted), !wider.isEmpty else { return }
+            throw .refused(
+                "these users may do more in \(to.name) than in Concord, which has revoked or narrowed them: "
+                    + "\(wider.joined(separator: ", ")). Delete them and their roles there")
         }
 
         /// etcd knows a certificate only as the user of its name, and no user of it expires.

@@ -32,7 +32,8 @@ import Testing
     /// Without steps, the session precedes the command. With 0, no reading shows it.
     @Test(
         arguments: [true, false],
-        [(steps: nil, deletes: false), (nil, true), (0, false), (6, false), (6, true)] as [(steps: Int?, deletes: Bool)]
+        [(steps: nil, deletes: false), (nil, true), (0, false), (1, false), (2, true), (6, false), (6, true)]
+            as [(steps: Int?, deletes: Bool)]
     )
     func `the lock delay of a session that has ended is kept`(isImport: Bool, session: (steps: Int?, deletes: Bool))
         throws

@@ -6,7 +6,8 @@ import Testing
     private var machine = StateMachine()
     private var rule = LoginRule(name: Array("r".utf8))
     private let key = LoginKey(id: [], .edDSA, material: [1])
-    private let (role, id) = (Array("app".utf8), Array("login:r:s".utf8))
+    private let role = Array("app".utf8)
+    private let id = Array("login:r:s".utf8)
     private let secret = [UInt8](repeating: 9, count: 32)
 
     init() {

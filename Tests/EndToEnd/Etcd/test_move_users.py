@@ -162,8 +162,9 @@ def taken_away() -> None:
     check(rights(member, "patroni@prod") < before["patroni@prod"], "a user has its role again")
     run(*etcdctl(etcd), "del", "", "--prefix")
     export = [*words, "export-etcd", "--to", url, *certificate("target", "root"), "--allow-lower-revisions", "--force"]
-    check("narrowed them: blind, patroni@prod." in concord(*export, code=1), "the users are not named")
-    for user in "blind", "patroni@prod":
+    refusal = concord(*export, code=1)
+    check(": blind, operator, patroni@prod." in refusal, f"the users are not named: {refusal}")
+    for user in "blind", "operator", "patroni@prod":
         run(*etcdctl(etcd), "user", "delete", user)
     concord(*export)
 

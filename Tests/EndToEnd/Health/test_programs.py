@@ -86,7 +86,7 @@ def start_nomad(machine: Machine, with_identities: bool = False) -> Process:
 
 
 def nomad_identities(machine: Machine, member: Member) -> None:
-    """Nomad's own token can neither register the job's service nor read its template's key."""
+    """At first, Nomad's own token can neither register the job's service nor read its template's key."""
     def logins() -> list[str]:
         return [one["id"] for one in member.get("/v1/auth/tokens")["tokens"] if one["id"].startswith("login:")]
 
@@ -105,6 +105,7 @@ def nomad_identities(machine: Machine, member: Member) -> None:
     [instance] = member.get("/v1/services/hello")["instances"]
     page = run(*machine.wrapper, "curl", "-sf", f"http://{instance['address']}:{instance['port']}/")
     equal((page.strip('"'), len(logins())), ("good night", 2), "the rendered template, and the logins of the service and the task")
+    member.concord("role", "set", "nomad", "--allow", "services:write:/")
     run(*machine.wrapper, nomad_program(), "job", "stop", "-detach", "hello")
     becomes(lambda: member.get("/v1/services/hello?all")["instances"], [], "the service of a stopped job")
     becomes(logins, [], "the logins of a stopped job")

@@ -147,9 +147,9 @@ package final class ConsulFence: SourceFence {
     }
 
     private func noteSuspects() {
-        guard !source.brieflyLocked.isEmpty else { return }
+        guard !source.freed.isEmpty else { return }
         suspects = suspects.filter { $1 > now }
-        for name in exchange(&source.brieflyLocked, with: []) {
+        for name in exchange(&source.freed, with: []) {
             suspects[name] = now + ConsulLimits.lockDelayMillisecondsMax
         }
     }

@@ -35,8 +35,8 @@ package final class ConsulSource: CopySource {
     private var identity: String?
     /// Counts the keys that have been seen to get a new holder.
     private(set) var lockChanges = 0
-    /// The keys that have been locked and freed between two readings. The fence takes them away.
-    var brieflyLocked: Set<Key> = []
+    /// The keys whose locks have ended, even if no reading has shown the holder. The fence takes them away.
+    var freed: Set<Key> = []
 
     package init(_ remote: any RemoteConsul) { keys = ConsulKeys(remote, keepsValues: true) }
 
@@ -62,7 +62,9 @@ package final class ConsulSource: CopySource {
             hasWriter: false)
         for (name, old, new) in changes {
             if let session = new?.session, session != old?.session { lockChanges += 1 }
-            if let new, new.session == nil, new.lockIndex > old?.lockIndex ?? 0 { brieflyLocked.insert(name) }
+            if new?.session == nil, old?.session != nil || new?.lockIndex ?? 0 > old?.lockIndex ?? 0 {
+                freed.insert(name)
+            }
             // The end of a session releases or deletes its keys.
             if let old, old.session != nil, new?.session == nil, new?.hasContents(of: old) ?? true { continue }
             found.noteWriter(of: name)

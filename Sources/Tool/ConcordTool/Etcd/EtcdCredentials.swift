@@ -80,7 +80,7 @@
             }
             guard case let wider = held.users(among: former, exceeding: wanted), !wider.isEmpty else { return }
             throw .refused(
-                "these users may do more in \(to.name) than in Concord, which has revoked or narrowed them: "
+                "these users may do more in \(to.name) than in Concord: "
                     + "\(wider.joined(separator: ", ")). Delete them and their roles there")
         }
 

@@ -27,15 +27,19 @@ import Testing
         ("delete a login rule", .deleteRule(rule.name)),
     ].map { ($0, .access(.login($1))) }
 
-    @Test func `an image with a login rule and its token matches its golden bytes`() throws {
+    static let state: StateMachine = {
         var state = StateMachine()
         let start = AccessOperation.initialize(id: [0x74], digest: [UInt8](repeating: 1, count: 32), .closed)
-        for operation in [.raiseFeatureLevel(7), .access(start)] + Self.operations.prefix(3).map(\.value) {
+        for operation in [.raiseFeatureLevel(7), .access(start)] + operations.prefix(3).map(\.value) {
             _ = state.apply(
                 Command(operation: operation, principal: Principal.local.bytes, featureLevel: state.featureLevel))
         }
-        #expect(state.access.tokenIDs.count == 2)
-        try GoldenFile("login-image").verify(imageOf: state, named: "a login")
+        return state
+    }()
+
+    @Test func `an image with a login rule and its token matches its golden bytes`() throws {
+        #expect(Self.state.access.tokenIDs.count == 2)
+        try GoldenFile("login-image").verify(imageOf: Self.state, named: "a login")
     }
 
     @Test func `the stored numbers of the algorithms stay as they are`() {

@@ -200,7 +200,7 @@ import Testing
         for state in [
             Self.state(level: 3), Self.topicsState, Self.accessState, Self.zooKeeperState, EtcdGoldenTests.state,
             CapacityGoldenTests.state, CapacityGoldenTests.chargedState, Self.revocationState,
-            SightingGoldenTests.state, MoveGoldenTests.state,
+            SightingGoldenTests.state, MoveGoldenTests.state, LoginGoldenTests.state,
         ] {
             var writer = StateImageWriter(state)
             while let record = writer.next(bytes: 1) { kinds.insert(record[0]) }

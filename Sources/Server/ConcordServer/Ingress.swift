@@ -22,6 +22,8 @@ final class Ingress {
     private(set) var frontEnds: [any FrontEnd] = []
     /// `nil` without a keytab.
     private(set) var kerberosWorker: WorkerThread?
+    /// Reads the keys of login rules.
+    let networkWorker: WorkerThread
     private var adminListener: Listener?
     private var descriptorsAtStart = 0
     /// The numbers of the TCP ports.
@@ -33,6 +35,9 @@ final class Ingress {
         peerAddress: String, tls: ServerTLS.Port?, log: Logger
     ) throws(StartFailure) {
         self.gateway = gateway
+        networkWorker = try Server.system { () throws(SystemError) in
+            try WorkerThread(name: "issuers", isUrgent: false, waking: listener.poller.wakeup)
+        }
         portNumbers = [listener.port]
         let all = FrontEnds(endpoints, Ingress.settings(configuration, endpoints, peerAddress: peerAddress), gateway)
         http = all.http

@@ -20,7 +20,7 @@ def cases(enum: str, file: str) -> list[str]:
 
 
 def concord_routes() -> list[str]:
-    templates = dict(found(r'case \.(\w+): "(/.*)"', "EndpointTable.swift"))
+    templates = dict(found(r'case \.(\w+): "(/.*)"', "Resource.swift"))
     endpoints = found(r"Endpoint\(\s*\.(\w+),\s*\.(\w+)", "EndpointTable.swift")
     return [f"{method.upper()} {templates[resource]}" for method, resource in endpoints]
 

@@ -11,7 +11,7 @@ extension ServerLoop {
             gateway.jobs = []
         }
         if !gateway.networkJobs.isEmpty {
-            networkWorker.add(gateway.networkJobs)
+            ingress.networkWorker.add(gateway.networkJobs)
             gateway.networkJobs = []
         }
         guard !gateway.notices.isEmpty else { return }

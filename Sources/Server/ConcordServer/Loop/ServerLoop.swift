@@ -30,8 +30,6 @@ final class ServerLoop: MemberOwner {
     let gateway: Gateway
     /// Encodes what is too large for a turn.
     let clientWorker: WorkerThread
-    /// Reads the keys of login rules.
-    let networkWorker: WorkerThread
     /// Applies entries that are too large for a turn. The log must not wait behind responses.
     private let stateWorker: WorkerThread
     private let freePacer: FreePacer
@@ -106,7 +104,6 @@ final class ServerLoop: MemberOwner {
         ingress = components.ingress
         gateway = ingress.gateway
         clientWorker = try WorkerThread(name: "responses", isUrgent: false, waking: poller.wakeup)
-        networkWorker = try WorkerThread(name: "issuers", isUrgent: false, waking: poller.wakeup)
         stateWorker = try WorkerThread(name: "state", isUrgent: true, waking: poller.wakeup)
         freePacer = try FreePacer(waking: poller.wakeup)
         peerListener = components.peerListener
@@ -213,7 +210,7 @@ final class ServerLoop: MemberOwner {
         freePacer.collect()
         stateWorker.finishJobs()
         clientWorker.finishJobs()
-        networkWorker.finishJobs()
+        ingress.networkWorker.finishJobs()
         ingress.kerberosWorker?.finishJobs()
     }
 

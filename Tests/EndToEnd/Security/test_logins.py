@@ -12,7 +12,6 @@ import time
 from pathlib import Path
 from typing import Any
 
-from issuer import AUDIENCE, ISSUER, SigningKey, encoded, openssl
 from launcher import (
     ENVIRONMENT,
     LOOPBACK,
@@ -33,6 +32,7 @@ from launcher import (
     typed,
     until,
 )
+from web_tokens import AUDIENCE, ISSUER, SigningKey, encoded, openssl
 
 HOLDER = """
 import concord, pathlib, time

@@ -82,6 +82,10 @@ static int spiffe_id(X509 *certificate, uint8_t *name, int capacity) {
     return count;
 }
 
+int concord_certificate_has_common_name(concord_certificates *list, int index) {
+    return X509_NAME_get_index_by_NID(X509_get_subject_name(sk_X509_value(list, index)), NID_commonName, -1) >= 0;
+}
+
 int concord_certificate_name(concord_certificates *list, int index, uint8_t *name, int capacity) {
     X509_NAME *subject = X509_get_subject_name(sk_X509_value(list, index));
     int position = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);

@@ -55,7 +55,9 @@ extension TLSOptions {
     /// Takes the files from the command line, unless it needs none.
     init(_ parsed: ParsedArguments) {
         self.init()
-        guard parsed.command.first != "tls", parsed.endpoints.contains(where: { $0.scheme == "https" }) else { return }
+        guard parsed.command.first != "tls", parsed.command.first != "kubernetes",
+            parsed.endpoints.contains(where: { $0.scheme == "https" })
+        else { return }
         caFile = parsed[ToolDeclaration.caFile]
         certificateFile = parsed[ToolDeclaration.certificateFile]
         keyFile = parsed[ToolDeclaration.keyFile]

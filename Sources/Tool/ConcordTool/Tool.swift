@@ -175,6 +175,7 @@ package struct Tool: Sendable {
         case "leader": try await leader()
         case "member": try await member()
         case "tls": issueCertificates()
+        case "kubernetes": try await kubernetes()
         case "token": try await token()
         case "role": try await role()
         case "login-rule": try await loginRule()

@@ -96,7 +96,7 @@ package enum ToolDeclaration {
             get, put, remove, list, tree, transaction, history, diff, undoChanges, topic, watch, lock, locks, schedules,
             elect, semaphore, guardPath, guards, lease, service, machines, status, doctor, top, usage, quota, settings,
             member, leader, snapshot, importFiles, importEtcd, importZooKeeper, importConsul, exportFiles, exportEtcd,
-            exportZooKeeper, exportConsul, moves, tls,
+            exportZooKeeper, exportConsul, moves, tls, KubernetesDeclaration.command,
             AccessDeclaration.token, AccessDeclaration.role, LoginRuleDeclaration.command, completion,
         ],
         advice: [

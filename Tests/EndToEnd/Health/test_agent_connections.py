@@ -44,7 +44,7 @@ def rotation(machine: Machine, member: Member) -> None:
 
 def probes(machine: Machine) -> list[int]:
     """Returns the statuses of the DaemonSet's startup probe and readiness probe."""
-    manifest = (ROOT / "docker/kubernetes/agent.yaml").read_text()
+    manifest = (ROOT / "docker/kubernetes/templates/agents.yaml").read_text()
     paths = dict(re.findall(r"(\w+)Probe:\s+httpGet: \{path: (\S+),", manifest))
     return [machine.ask("GET", NATIVE + paths[name], caller=None).status for name in ("startup", "readiness")]
 

@@ -26,6 +26,7 @@ int concord_certificates_count(concord_certificates *list);
 int concord_certificates_match_key(concord_certificates *list, concord_key *key);
 // Writes the only common name of the subject, or the SPIFFE ID of a certificate that has no common name.
 int concord_certificate_name(concord_certificates *list, int index, uint8_t *name, int capacity);
+int concord_certificate_has_common_name(concord_certificates *list, int index);
 // Writes the whole subject in the form of RFC 2253.
 int concord_certificate_subject(concord_certificates *list, int index, uint8_t *text, int capacity);
 // The SHA-256 of the public key.

@@ -29,7 +29,7 @@ extension ServerTLS.Port {
         guard let session, session.stage != .plaintext else { return nil }
         if let failure = session.failure { return failure == .notTLS ? .notTLS : .tls("\(failure)") }
         guard let identity else { return nil }
-        guard let peer = session.peer, peer.name == identity.name else {
+        guard let peer = session.peer, peer.identifies(member: identity.name) else {
             return .tls("the certificate names '\(session.peer?.name ?? "")', but the member is '\(identity.name)'")
         }
         return source.current.hasAuthority(of: peer) ? nil : .tls("the authority was removed during the handshake")

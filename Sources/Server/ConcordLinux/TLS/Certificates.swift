@@ -14,6 +14,15 @@ package struct Certificate: Equatable, Sendable {
     let keyDigest: [UInt8]?
     /// The last 48 bits of the serial number.
     let stamp: UInt64
+    /// The DNS names of the first certificate in a list, if it has neither a common name nor a SPIFFE ID.
+    let standInNames: [String]
+
+    /// Whether it identifies this member: by its name or, if it has none, by a DNS name such as `MEMBER.example.com`.
+    /// A wildcard identifies nobody.
+    func identifies(member: String) -> Bool {
+        if let name { return name == member }
+        return !member.contains("*") && standInNames.contains { $0 == member || $0.prefix { $0 != "." } == member }
+    }
 
     /// In milliseconds since 1970. Concord's authority backdates its certificates, and keeps the true time in the serial
     /// number. For any other, the start of the validity is the best that is known. It counts as the end of its
@@ -31,14 +40,24 @@ package struct Certificate: Equatable, Sendable {
             let name = unsafe OpenSSL.bytes(capacity: TLSLimits.nameBytesMax) {
                 unsafe concord_certificate_name(list, index, $0, $1)
             }
+            let hasCommonName = unsafe concord_certificate_has_common_name(list, index) != 0
+            let isNameless = index == 0 && name == nil && !hasCommonName
             return unsafe Certificate(
                 name: name.flatMap { String(validating: $0, as: UTF8.self) },
                 subject: OpenSSL.bytes(capacity: 1024) { unsafe concord_certificate_subject(list, index, $0, $1) },
                 notBefore: concord_certificate_not_before(list, index),
                 notAfter: concord_certificate_not_after(list, index),
                 keyDigest: OpenSSL.bytes(capacity: 32) { unsafe concord_certificate_key_digest(list, index, $0, $1) },
-                stamp: concord_certificate_stamp(list, index))
+                stamp: concord_certificate_stamp(list, index),
+                standInNames: isNameless ? hosts(ofFirstIn: list, withAddresses: false) : [])
         }
+    }
+
+    static func hosts(ofFirstIn list: OpaquePointer, withAddresses: Bool) -> [String] {
+        let bytes = unsafe OpenSSL.bytes(capacity: TLSLimits.identityFileBytesMax) {
+            unsafe concord_certificate_host_names(list, withAddresses ? 1 : 0, $0, $1)
+        }
+        return (bytes ?? []).split(separator: 0).map { String(decoding: $0, as: UTF8.self) }
     }
 }
 
@@ -60,10 +79,7 @@ package struct Certificate: Equatable, Sendable {
 
     /// The alternative names of the first certificate.
     func hosts(withAddresses: Bool) -> [String] {
-        let bytes = unsafe OpenSSL.bytes(capacity: TLSLimits.identityFileBytesMax) {
-            unsafe concord_certificate_host_names(handle, withAddresses ? 1 : 0, $0, $1)
-        }
-        return (bytes ?? []).split(separator: 0).map { String(decoding: $0, as: UTF8.self) }
+        unsafe Certificate.hosts(ofFirstIn: handle, withAddresses: withAddresses)
     }
 }
 

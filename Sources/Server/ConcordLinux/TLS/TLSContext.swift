@@ -81,8 +81,11 @@ internal import CConcordLinux
         }
         // A member must not switch to a certificate that the others would refuse.
         guard case .peer(let name) = purpose else { return chain }
-        guard certificates[0].name == name else {
-            throw file.failure("its common name is '\(certificates[0].name ?? "")', but this member is '\(name)'")
+        guard certificates[0].identifies(member: name) else {
+            let found =
+                certificates[0].name.map { "its common name is '\($0)'" }
+                ?? "it has no single common name, and no DNS name that begins with '\(name).' stands in for one"
+            throw file.failure("\(found), but this member is '\(name)'")
         }
         if let reason = unsafe concord_tls_context_rejection(handle, chain.handle) {
             let text = unsafe String(cString: reason)
@@ -102,6 +105,10 @@ package struct TLSPeer: Sendable {
     /// When the first certificate of its chain expires, in Unix seconds.
     package let expiry: Int64
     let authority: Certificate
+    private let own: Certificate
+
+    /// Whether a member of this name may show the certificate.
+    package func identifies(member: String) -> Bool { own.identifies(member: member) }
 
     init?(chain: [Certificate]) {
         guard let own = chain.first, let authority = chain.last else { return nil }
@@ -110,5 +117,6 @@ package struct TLSPeer: Sendable {
         issuedAt = own.issuedAt
         expiry = chain.map(\.notAfter).reduce(.max, min)
         self.authority = authority
+        self.own = own
     }
 }

@@ -13,8 +13,8 @@ extension Tool {
             network.close()
             return try AdminSocketTransport(path: path)
         }
-        // Certificates are made before the token that an operator's profile names.
-        if parsed.command.first == "tls" { return network }
+        // Certificates are made before the token that an operator's profile names, and the chart's commands fetch theirs.
+        if parsed.command.first == "tls" || parsed.command.first == "kubernetes" { return network }
         let file = parsed[AccessDeclaration.tokenFile]
         let token = file == nil && environment["CONCORD_TOKEN"] != "" ? environment["CONCORD_TOKEN"] : nil
         if let token, TokenText.token(inFile: [UInt8](token.utf8)) == nil {

@@ -49,7 +49,7 @@ enum AccessDeclaration {
             return rights.contains(nil) ? nil : rights.compactMap { $0 }
         }, help: "All rights of the role, each as SCOPE:LEVEL or SCOPE:LEVEL:/PREFIX/.")
 
-    private static func right(_ text: Substring) -> RightDocument? {
+    static func right(_ text: Substring) -> RightDocument? {
         let parts = text.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false).map(String.init)
         guard parts.count >= 2 else { return nil }
         let document = RightDocument(scope: parts[0], level: parts[1], prefix: parts.count == 3 ? parts[2] : nil)

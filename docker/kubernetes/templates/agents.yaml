@@ -1,14 +1,14 @@
-# An agent on each node, for the cluster in concord.yaml. It needs the secret concord-agent, with a token and ca.crt.
-# See "Run agents" in docs/guides/kubernetes.md.
-
+{{- if .Values.agents.enabled }}
+{{- $name := .Release.Name }}
 # Leads each pod to the agent of its own node.
 apiVersion: v1
 kind: Service
 metadata:
-  name: concord-agent
+  name: {{ $name }}-agent
+  namespace: {{ .Release.Namespace }}
 spec:
   internalTrafficPolicy: Local
-  selector: {app.kubernetes.io/name: concord-agent}
+  selector: {app.kubernetes.io/name: {{ $name }}-agent}
   ports:
     - {name: client, port: 7400}
     - {name: consul, port: 8500}
@@ -18,29 +18,27 @@ spec:
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
-  name: concord-agent
+  name: {{ $name }}-agent
+  namespace: {{ .Release.Namespace }}
 spec:
   # The new pod takes over the lease before the old one stops, however long its image takes to pull.
   updateStrategy:
     rollingUpdate: {maxSurge: 10%, maxUnavailable: 0}
   selector:
-    matchLabels: {app.kubernetes.io/name: concord-agent}
+    matchLabels: {app.kubernetes.io/name: {{ $name }}-agent}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: concord-agent}
+      labels: {app.kubernetes.io/name: {{ $name }}-agent}
     spec:
       automountServiceAccountToken: false
-      enableServiceLinks: false
       terminationGracePeriodSeconds: 5
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 7400
-        runAsGroup: 7400
-        fsGroup: 7400
-        seccompProfile: {type: RuntimeDefault}
+      {{- include "concord.pod" . | nindent 6 }}
+      {{- with .Values.agents.tolerations }}
+      tolerations: {{ toJson . }}
+      {{- end }}
       containers:
         - name: agent
-          image: concord
+          {{- include "concord.container" . | nindent 10 }}
           command: [concordd, agent]
           env:
             # The node's name and address outlast the pod, so its successor counts as a restart.
@@ -50,15 +48,16 @@ spec:
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
             - name: CONCORD_AGENT_ADDRESS
               valueFrom: {fieldRef: {fieldPath: status.hostIP}}
-            - {name: CONCORD_AGENT_MEMBERS, value: "https://concord:7400"}
+            - {name: CONCORD_AGENT_MEMBERS, value: "https://{{ $name }}:7400"}
             - {name: CONCORD_AGENT_TLS_CA, value: /etc/concord/agent/ca.crt}
             - {name: CONCORD_AGENT_TOKEN_FILE, value: /etc/concord/agent/token}
-            # For DNS, add a token with services:read:/ to the secret. Every pod that reaches the agent then has it.
-            # - {name: CONCORD_AGENT_ANONYMOUS_TOKEN_FILE, value: /etc/concord/agent/anonymous.token}
             - {name: CONCORD_AGENT_ALLOW_REMOTE, value: "true"}
             - {name: CONCORD_AGENT_LISTEN, value: "0.0.0.0:7400"}
             - {name: CONCORD_AGENT_CONSUL_LISTEN, value: "0.0.0.0:8500"}
             - {name: CONCORD_AGENT_DNS_LISTEN, value: "0.0.0.0:8600"}
+            {{- range .Values.agents.extraEnv }}
+            - {{ toJson . }}
+            {{- end }}
           ports:
             - {name: client, containerPort: 7400}
             - {name: consul, containerPort: 8500}
@@ -76,14 +75,10 @@ spec:
           readinessProbe:
             httpGet: {path: /livez, port: client}
             periodSeconds: 2
-          resources:
-            requests: {cpu: 10m, memory: 64Mi}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
+          resources: {{ toJson .Values.agents.resources }}
           volumeMounts:
             - {name: access, mountPath: /etc/concord/agent, readOnly: true}
       volumes:
         - name: access
-          secret: {secretName: concord-agent, defaultMode: 0440}
+          secret: {secretName: {{ $name }}-agent, defaultMode: 288}
+{{- end }}

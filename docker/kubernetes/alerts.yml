@@ -1,0 +1,1 @@
+../../docs/reference/monitoring/alerts.yml

@@ -11,7 +11,7 @@ from plane import CHART, IMAGE, Document, expect, helm, kubectl, secret
 
 
 def upgrade(*values: str) -> None:
-    helm("upgrade", "concord", CHART, "--reuse-values", *(f"--set={value}" for value in values))
+    helm("upgrade", "concord", CHART, "--reset-then-reuse-values", *(f"--set={value}" for value in values))
 
 
 def install(*words: str) -> None:

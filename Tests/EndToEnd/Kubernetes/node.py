@@ -72,7 +72,7 @@ class Pod:
         if source := volume.get("secret"):
             found = call("GET", f"secrets/{source['secretName']}")
             if not found:
-                return {} if source.get("optional") and volume["name"] not in self.volumes else None
+                return {} if source.get("optional") else None
             keys = [item["key"] for item in source.get("items", [])] or found["data"]
             return {key: base64.b64decode(found["data"][key]) for key in keys}
         if "projected" in volume:
@@ -123,7 +123,7 @@ class Pod:
         variables = {"KUBERNETES_SERVICE_HOST": NODE_ADDRESS, "KUBERNETES_SERVICE_PORT": "6443"}
 
         def expanded(text: str) -> str:
-            return re.sub(r"\$\$|\$\((\w+)\)", lambda found: variables.get(found[1], found[0]) if found[1] else "$", text)
+            return re.sub(r"\$\$|\$\((\w+)\)", lambda one: variables.get(one[1], one[0]) if one[1] else "$", text)
 
         for one in container.get("env", []):
             path = one.get("valueFrom", {}).get("fieldRef", {}).get("fieldPath")
@@ -198,7 +198,8 @@ class Pod:
     def report(self, phase: str) -> None:
         status: Document = {"phase": phase, "podIP": self.address}
         for key, kind in ("initContainerStatuses", "initContainers"), ("containerStatuses", "containers"):
-            status[key] = [self.statuses[one["name"]] for one in self.spec.get(kind, []) if one["name"] in self.statuses]
+            names = [one["name"] for one in self.spec.get(kind, [])]
+            status[key] = [self.statuses[name] for name in names if name in self.statuses]
         if repr(status) != self.reported:
             ready = {"type": "Ready", "status": str(self.is_ready), "lastTransitionTime": now()}
             patch = {"metadata": {"uid": self.uid}, "status": status | {"conditions": [ready]}}

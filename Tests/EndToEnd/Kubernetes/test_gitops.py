@@ -60,8 +60,9 @@ def monitoring(node: Node) -> None:
 
 def agents(node: Node) -> None:
     def instances() -> list[plane.Document]:
-        return list(json.loads(run(*CURL, "--cacert", "admin.ca.crt", "--oauth2-bearer", secret("concord-admin")["token"],
-                                   f"https://concord.{NAMESPACE}.svc:7400/v1/services/web"))["instances"])
+        reply = run(*CURL, "--cacert", "admin.ca.crt", "--oauth2-bearer", secret("concord-admin")["token"],
+                    f"https://concord.{NAMESPACE}.svc:7400/v1/services/web")
+        return list(json.loads(reply)["instances"])
 
     expect("the agent is ready", lambda: any(pod.is_ready for pod in node.of("concord-agent")))
     [old] = node.of("concord-agent")

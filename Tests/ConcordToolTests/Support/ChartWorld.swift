@@ -32,6 +32,7 @@ struct ChartWorld {
     private var restorer = ChartFacts.Restorer.off
     private var claims: Set<Int> = []
     private var leavingClaims: Set<Int> = []
+    private var hasRestoreClaim = false
     private var directories: [Int: Directory] = [:]
     private var learner: (number: Int, member: String)?
     private var formerMembers: Set<String> = []
@@ -66,6 +67,7 @@ struct ChartWorld {
         facts.pods = pods.mapValues { ChartFacts.Pod($0.state, isOutdated: $0.revision != revision) }
         facts.claims = claims
         facts.leavingClaims = leavingClaims
+        facts.hasRestoreClaim = hasRestoreClaim
         facts.restorer = backup == nil ? nil : restorer
         facts.cluster = cluster
         return facts
@@ -94,6 +96,9 @@ struct ChartWorld {
                 violations.append("the claim of voter \(number) is deleted")
             }
             deleteClaim(number)
+        case .createRestoreClaim:
+            claims.insert(0)
+            hasRestoreClaim = true
         case .removeMembers(let ids): remove(ids)
         case .cancelChange: cancel()
         }
@@ -137,6 +142,7 @@ struct ChartWorld {
     mutating func deleteClaim(_ number: Int) {
         guard claims.contains(number) else { return }
         leavingClaims.insert(number)
+        if number == 0 { hasRestoreClaim = false }
         pods[number]?.state = .terminating
     }
 
@@ -146,7 +152,7 @@ struct ChartWorld {
 
     mutating func advanceRestorer() {
         if restorer == .stopping { restorer = .off }
-        guard restorer == .working, stage == .restoring else { return }
+        guard restorer == .working, stage == .restoring, claims.contains(0) else { return }
         restorer = .done
         guard directories[0] == nil else { return }
         directories[0] = newDirectory()

@@ -32,6 +32,7 @@ rules:
   - {apiGroups: [""], resources: [pods], resourceNames: {{ toJson $pods }}, verbs: [delete]}
   - {apiGroups: [""], resources: [pods/eviction], resourceNames: {{ toJson $pods }}, verbs: [create]}
   - {apiGroups: [""], resources: [persistentvolumeclaims], resourceNames: {{ toJson $claims }}, verbs: [delete]}
+  - {apiGroups: [""], resources: [persistentvolumeclaims], resourceNames: [{{ first $claims }}], verbs: [create, patch]}
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ $name }}], verbs: [get]}
   - {apiGroups: [apps], resources: [statefulsets/scale], resourceNames: [{{ $name }}], verbs: [patch]}
   - {apiGroups: [apps], resources: [deployments], resourceNames: [{{ $name }}-restore], verbs: [get]}

@@ -15,6 +15,8 @@
             var claims: [Int: KubernetesObject] = [:]
         }
 
+        private static let restoreLabel = "concord-restore"
+
         private let release: ChartRelease
         private let parsed: ParsedArguments
         private let api: KubernetesAPI
@@ -94,7 +96,11 @@
                 guard let number = release.number(of: claim.metadata.name, as: release.claim) else { continue }
                 sight.claims[number] = claim
                 sight.facts.claims.insert(number)
-                if claim.metadata.deletionTimestamp != nil { sight.facts.leavingClaims.insert(number) }
+                if claim.metadata.deletionTimestamp != nil {
+                    sight.facts.leavingClaims.insert(number)
+                } else if number == 0 {
+                    sight.facts.hasRestoreClaim = claim.metadata.labels?[Self.restoreLabel] != nil
+                }
             }
             for pod in try await api.list("pods", of: release.name) {
                 guard let number = release.number(of: pod.metadata.name, as: release.pod) else { continue }
@@ -163,6 +169,10 @@
             case .deleteClaim(let number):
                 if let claim = sight.claims[number] { try await api.delete("persistentvolumeclaims", claim) }
                 if let pod = sight.pods[number] { try await api.delete("pods", pod) }
+            case .createRestoreClaim:
+                guard let template = sight.set.spec?.volumeClaimTemplates?.first else { return }
+                let labels = ["app.kubernetes.io/name": release.name, Self.restoreLabel: "true"]
+                try await api.createClaim(release.claim(0), labels: labels, like: template.spec)
             case .removeMembers(let ids): try await connection?.client.changeMembers(removing: ids)
             case .cancelChange: try await connection?.client.cancelMemberChange()
             }
@@ -196,6 +206,7 @@
             case .runRestorer(let runs): "\(runs ? "starting" : "stopping") \(release.name)-restore"
             case .evict(let number), .deletePod(let number): "replacing \(release.pod(number))"
             case .deleteClaim(let number): "deleting \(release.claim(number)), which belongs to no member"
+            case .createRestoreClaim: "creating \(release.claim(0)) for the restore"
             case .removeMembers(let ids): "removing the members \(ids.joined(separator: ", "))"
             case .cancelChange: "cancelling the join of a member that is no longer wanted"
             }

@@ -114,6 +114,8 @@ package struct ChartFacts: Sendable {
     package var claims: Set<Int> = []
     /// Those of `claims` that are being deleted.
     package var leavingClaims: Set<Int> = []
+    /// Whether the first claim is one that the controller has created for a restore.
+    package var hasRestoreClaim = false
     /// `nil` if the chart has none.
     package var restorer: Restorer?
     /// `nil` unless a leader has answered.
@@ -138,6 +140,7 @@ package enum ChartAction: Equatable, Sendable {
     case deletePod(Int)
     /// Deletes the claim, and its pod if there is one.
     case deleteClaim(Int)
+    case createRestoreClaim
     case removeMembers([String])
     case cancelChange
 }

@@ -47,6 +47,14 @@ package struct ChartPlan {
     private var restore: ChartAction {
         if facts.scale > 0 { return .scale(to: 0) }
         guard facts.pods.isEmpty else { return .wait("the members' pods are stopping for the restore") }
+        // The empty volume may be in another zone than the backups. A new one is placed where the restorer runs.
+        guard facts.hasRestoreClaim else {
+            if facts.restorer == .working || facts.restorer == .done { return .runRestorer(false) }
+            if facts.restorer == .stopping || facts.leavingClaims.contains(0) {
+                return .wait("a claim is being deleted")
+            }
+            return facts.claims.contains(0) ? .deleteClaim(0) : .createRestoreClaim
+        }
         switch facts.restorer {
         case nil: return .wait("a restore has begun, so set restore.backup again")
         case .off, .stopping: return .runRestorer(true)

@@ -9,7 +9,7 @@
         /// By purpose. The role and the token are both called `kubernetes-PURPOSE`.
         private static let rights = [
             "join": "cluster:admin", "backup": "backups:read", "metrics": "cluster:read",
-            "agent": "services:admin:/@machines/,leases:write", "etcd": "etcd:write",
+            "agent": "services:admin:/@machines/,leases:write", "etcd": "etcd:write:",
             "zookeeper": "kv:write:/,leases:write,cluster:read",
         ]
 
@@ -105,7 +105,9 @@
         }
 
         private func setRole(_ purpose: String, with client: ConcordClient) async throws(ConcordError) -> String {
-            let rights = (Self.rights[purpose] ?? "").split(separator: ",").compactMap(AccessDeclaration.right)
+            let texts = (Self.rights[purpose] ?? "").split(separator: ",")
+            let rights = texts.compactMap(AccessDeclaration.right)
+            precondition(!rights.isEmpty && rights.count == texts.count, "every purpose has valid rights")
             let id = "kubernetes-\(purpose)"
             try await change("PUT", "roles/\(id)", JSONDocument.encode(RoleRequest(rights: rights)), with: client)
             return id

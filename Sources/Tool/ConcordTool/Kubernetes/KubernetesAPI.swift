@@ -16,6 +16,18 @@
 
         struct Spec: Decodable {
             var replicas: Int?
+            var volumeClaimTemplates: [ClaimTemplate]?
+        }
+
+        struct ClaimTemplate: Decodable {
+            var spec: ClaimSpec
+        }
+
+        /// What the chart's template sets.
+        struct ClaimSpec: Decodable {
+            var accessModes: [String]
+            var storageClassName: String?
+            var resources: [String: [String: String]]
         }
 
         struct Status: Decodable {
@@ -133,6 +145,19 @@
                     "PATCH", "secrets/\(name)?fieldManager=\(manager)", secret, as: "apply-patch+yaml")
             }
             return try decode(KubernetesObject.self, reply)
+        }
+
+        func createClaim(_ name: String, labels: [String: String], like template: KubernetesObject.ClaimSpec)
+            async throws(ConcordError)
+        {
+            var spec: [String: Any] = ["accessModes": template.accessModes, "resources": template.resources]
+            spec["storageClassName"] = template.storageClassName
+            let metadata: [String: Any] = ["name": name, "labels": labels]
+            let claim: [String: Any] = [
+                "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": spec,
+            ]
+            try await send(
+                "PATCH", "persistentvolumeclaims/\(name)?fieldManager=concord", claim, as: "apply-patch+yaml")
         }
 
         func scale(_ kind: String, _ object: KubernetesObject, to count: Int) async throws(ConcordError) {

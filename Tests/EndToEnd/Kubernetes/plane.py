@@ -12,12 +12,13 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from launcher import ENVIRONMENT, PROGRAMS, ROOT, Process, check, run, trusting, until
+from launcher import ENVIRONMENT, INHERITED, PROGRAMS, ROOT, Process, check, run, trusting, until
 from packages import conda_program
 
 NAMESPACE = "shop"
 NODE_ADDRESS = "10.9.0.1"
-CHART = ROOT / "docker/kubernetes"
+# The check of a release names its packed chart here.
+CHART = INHERITED.get("CONCORD_CHART") or ROOT / "docker/kubernetes"
 IMAGE = "registry.example/concord:1"
 CONTROLLERS = ("statefulset,disruption,deployment,replicaset,daemonset,job,serviceaccount,garbagecollector,"
                "pvc-protection,root-ca-cert-publisher")

@@ -103,7 +103,8 @@ def acls(agent_token: str) -> dict[str, object]:
 class Estate:
     def __init__(self, servers: int = 3, *flags: str) -> None:
         """The flags are for Concord's members."""
-        self.members = form_secure([member_in_namespace(Member, name, number, *flags) for number, name in enumerate("abc")])
+        self.members = form_secure(
+            [member_in_namespace(Member, name, number, *flags) for number, name in enumerate("abc")])
         self.admin = self.members[0].concord
         concord("tls", "init", "consul-pki")
         places = {f"s{number}": add_host(f"s{number}", 3 + number) for number in range(servers)}

@@ -320,7 +320,8 @@ def narrowed_rights() -> None:
             estate.admin("moves", "end", move["id"], "--force")
 
     estate, _ = start(0)
-    narrowed, dismissed = (estate.token(name, 'key_prefix "app/" { policy = "write" }') for name in ("cut", "dismissed"))
+    rules = 'key_prefix "app/" { policy = "write" }'
+    narrowed, dismissed = (estate.token(name, rules) for name in ("cut", "dismissed"))
     once(estate, "import-consul", "--force", code=0)
     estate.admin("role", "set", identity(narrowed)["roles"][0], "--allow", "consul:read:app/")
     check("(cut) lacks consul:write:app/" in once(estate, "export-consul", "--force", code=1), "the token is not named")

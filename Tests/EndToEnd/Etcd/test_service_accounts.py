@@ -44,7 +44,8 @@ def main() -> None:
         check("unauthenticated" in refusal.stderr, f"{account} has logged in with the audience {audience}")
 
     project("billing")
-    holder = Process("holder", [PROGRAMS / "concord", "lock", "/billing/run", "--ttl", "5s", "--", "sh", "-c", "echo held; sleep 600"],
+    job = ["sh", "-c", "echo held; sleep 600"]
+    holder = Process("holder", [PROGRAMS / "concord", "lock", "/billing/run", "--ttl", "5s", "--", *job],
                      ENVIRONMENT | client_settings(members) | {"CONCORD_TOKEN_FILE": "projected.token"})
     until(lambda: holder.out, lambda: f"the lock is held: {holder.err}")
     admin(*rule, "--keys-url", f"{SERVER}/openid/v1/jwks", "--keys-ca", "cert.pem")

@@ -75,12 +75,14 @@ def start_nomad(machine: Machine, with_identities: bool = False) -> Process:
     clouds = "env_aws,env_gce,env_azure,env_digitalocean"
     Path("nomad.json").write_text(json.dumps({
         "disable_update_check": True,
-        "client": {"cpu_total_compute": 2000, "options": {"fingerprint.denylist": clouds, "driver.allowlist": "raw_exec"}}}))
+        "client": {"cpu_total_compute": 2000,
+                   "options": {"fingerprint.denylist": clouds, "driver.allowlist": "raw_exec"}}}))
     Path("identities.hcl").write_text(run("bash", ROOT / ".ci/block", ROOT / "docs/reference/logins.md", "nomad"))
     # As root, Nomad wants control groups, which a machine here does not have.
     words = [*machine.wrapper, *AS_NOBODY, nomad_program(), "agent", "-dev", "-bind", "0.0.0.0",
              "-config", "nomad.json", *["-config", "identities.hcl"] * with_identities]
-    agent = Process("nomad", words, env={**ENVIRONMENT, "CONSUL_HTTP_TOKEN": token("nomad" if with_identities else "app")})
+    own = token("nomad" if with_identities else "app")
+    agent = Process("nomad", words, env={**ENVIRONMENT, "CONSUL_HTTP_TOKEN": own})
     until(lambda: "node registration complete" in agent.out, lambda: agent.out[-3000:], 60)
     return agent
 
@@ -90,13 +92,14 @@ def nomad_identities(machine: Machine, member: Member) -> None:
     def logins() -> list[str]:
         return [one["id"] for one in member.get("/v1/auth/tokens")["tokens"] if one["id"].startswith("login:")]
 
-    member.concord("role", "set", "nomad", "--allow", "services:read:/,services:write:/nomad/,services:write:/nomad-client/")
+    member.concord("role", "set", "nomad", "--allow",
+                   "services:read:/,services:write:/nomad/,services:write:/nomad-client/")
     member.concord("token", "create", "nomad", "--role", "nomad", "--out", "nomad.token")
     member.concord("role", "set", "hello", "--allow", "services:write:/hello/,consul:read:hello/")
     equal(machine.ask("PUT", f"{CONSUL}/v1/kv/hello/greeting", "good night", "admin").status, 200, "a key's write")
     agent = start_nomad(machine, with_identities=True)
-    Path("keys.json").write_text(until(
-        lambda: attempt(*machine.wrapper, "curl", "-sf", "http://127.0.0.1:4646/.well-known/jwks.json").stdout, "Nomad's keys"))
+    url = "http://127.0.0.1:4646/.well-known/jwks.json"
+    Path("keys.json").write_text(until(lambda: attempt(*machine.wrapper, "curl", "-sf", url).stdout, "Nomad's keys"))
     member.concord("login-rule", "set", "hello", "--audience", "consul.io", "--claim", "nomad_namespace=default",
                    "--claim", "nomad_job_id=hello", "--role", "hello", "--keys", "keys.json")
     Path("hello.nomad").write_text(JOB.replace('\n    task "server" {\n', IDENTITY))
@@ -104,7 +107,7 @@ def nomad_identities(machine: Machine, member: Member) -> None:
     until(lambda: machine.passing("hello"), lambda: agent.out[-3000:], 60)
     [instance] = member.get("/v1/services/hello")["instances"]
     page = run(*machine.wrapper, "curl", "-sf", f"http://{instance['address']}:{instance['port']}/")
-    equal((page.strip('"'), len(logins())), ("good night", 2), "the rendered template, and the logins of the service and the task")
+    equal((page.strip('"'), len(logins())), ("good night", 2), "the template, and the service's and task's logins")
     member.concord("role", "set", "nomad", "--allow", "services:write:/")
     run(*machine.wrapper, nomad_program(), "job", "stop", "-detach", "hello")
     becomes(lambda: member.get("/v1/services/hello?all")["instances"], [], "the service of a stopped job")

@@ -195,7 +195,8 @@ def consul_reads(state: State) -> Iterator[Read]:
     for query in "?label=own-api", "?service=own-web", "?node=own-node":
         yield get("concord/addresses", query, b"192.0.2.1")
     yield get("agent/members", holds=b"", scans=LISTS_ALL)
-    for path in "catalog/datacenters", "agent/self", "agent/host", "status/leader", "status/peers", "concord/move", "acl/token/self":
+    for path in ("catalog/datacenters", "agent/self", "agent/host", "status/leader", "status/peers", "concord/move",
+                 "acl/token/self"):
         yield get(path, holds=b"")
 
 

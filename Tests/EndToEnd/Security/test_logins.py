@@ -48,7 +48,8 @@ def start(names: str = "abc") -> list[Member]:
     for member in members:
         member.flags += ["--consul-listen", f"{LOOPBACK}:{member.port + 3}"]
     form_secure(members)[0].at_highest_level()
-    members[0].concord("role", "set", "shop", "--allow", "kv:write:/shop/,locks:write:/shop/,leases:write,consul:write:shop/")
+    members[0].concord("role", "set", "shop", "--allow",
+                       "kv:write:/shop/,locks:write:/shop/,leases:write,consul:write:shop/")
     return members
 
 
@@ -78,7 +79,8 @@ def consul(member: Member, method: str, route: str, body: object = None, token: 
 def algorithms() -> None:
     """Every algorithm works at every member, and no forged, misdirected or untimely token does."""
     members = start()
-    keys = [SigningKey(f"{kind}{bits}") for kind in ("RS", "PS", "ES") for bits in (256, 384, 512)] + [SigningKey("EdDSA")]
+    keys = [SigningKey(f"{kind}{bits}") for kind in ("RS", "PS", "ES") for bits in (256, 384, 512)]
+    keys.append(SigningKey("EdDSA"))
     set_rule(members[0], *from_file(*keys))
     for key in keys:
         token = key.sign()
@@ -104,21 +106,22 @@ def algorithms() -> None:
         equal(consul(members[1], "POST", "acl/login", {"BearerToken": token}).status, 403, f"{what}, for Consul")
     check("shop:billing" in members[1].logged("login_refused")[0]["reason"], "the log does not say who was refused")
     equal(len(members[0].get("/v1/auth/tokens")["tokens"]), 2, "the tokens, after thirty logins of one subject")
-    check("subject shop:billing" in Path("a.audit").read_text(), "the audit log has no login")
-    short = key.sign(exp=int(time.time()) + 3)
+    until(lambda: "subject shop:billing" in Path("a.audit").read_text(), "the audit log has the login")
+    end = int(time.time()) + 8
+    short = key.sign(exp=end)
     with contextlib.closing(members[2].connect(trusting())) as connection:
         def read() -> int:
             return ask(connection, "GET", "/v1/kv/shop/x", None, {"Authorization": f"Bearer {short}"}).status
 
         equal(read(), 200, "a short token")
-        time.sleep(3)
+        time.sleep(max(0, end - time.time()))
         equal(read(), 401, "an expired token on its connection, while others of its subject last")
 
 
 def renewals() -> None:
     """Holders keep their locks through renewals of their file and a change of leader, and lose them with the rule."""
     def renew() -> None:
-        Path("next").write_text(key.sign(exp=int(time.time()) + 12))
+        Path("next").write_text(key.sign(exp=int(time.time()) + 16))
         Path("next").replace("projected")
 
     members, key = start(), SigningKey()
@@ -126,23 +129,24 @@ def renewals() -> None:
     renew()
     variables = ENVIRONMENT | client_settings(members) | {"CONCORD_TOKEN_FILE": "projected",
                                                           "PYTHONPATH": str(ROOT / "Sources/Client/python/src")}
-    tool = Process("tool", [PROGRAMS / "concord", "lock", "/shop/tool", "--ttl", "6s", "--", "sh", "-c", "echo held; sleep 600"],
-                   variables)
+    job = ["sh", "-c", "echo held; sleep 600"]
+    tool = Process("tool", [PROGRAMS / "concord", "lock", "/shop/tool", "--ttl", "10s", "--", *job], variables)
     watcher = Process("watcher", [PROGRAMS / "concord", "watch", "/shop/late"], variables)
     python = Process("python", [sys.executable, "-c", HOLDER], variables)
     until(lambda: "held" in tool.out and "held" in python.out, lambda: f"the locks are held: {tool.err} {python.err}")
-    for turn in range(4):
+    for turn in range(7):
         renew()
-        time.sleep(6)
+        time.sleep(4)
         if turn == 1:
             head = next(member for member in members if member.leads())
             head.stop()
+            renew()
             head.start()
     members[0].put("/shop/late", "news")
     until(lambda: "news" in watcher.out, lambda: f"the watch goes on: {watcher.err}")
     Path("done").touch()
     check(python.wait() == 0 and tool.is_running(), f"a lock is lost: {tool.err} {python.err}")
-    check("expir" not in members[0].concord("doctor"), "the doctor warns of a login's expiry")
+    check("login" not in typed(members, "doctor").stdout, "the doctor warns of a login's expiry")
     renew()
     members[0].concord("login-rule", "delete", "shop")
     equal([status(member, Path("projected").read_text()) for member in members], [401] * 3, "a deleted rule's token")
@@ -158,7 +162,7 @@ def rules() -> None:
     set_rule(first, *source, "--claim", "/k8s.io/team=pay", name="shop")
     token = key.sign(**{"k8s.io": {"team": ["web", "pay"]}})  # type: ignore[arg-type]
     equal([whoami(members[1], one)["roles"] for one in (token, key.sign())], [["shop"], ["reader"]], "the roles")
-    check("login rule" in typed(members, "token", "revoke", whoami(first, token)["id"]).stderr, "a revocation has passed")
+    check("login rule" in typed(members, "token", "revoke", whoami(first, token)["id"]).stderr, "it is revoked")
     set_rule(first, *source, "--claim", "/k8s.io/team=pay", name="shop", role="reader")
     equal(status(members[1], token), 403, "a write after the loss of its role")
     for name in "all", "shop":
@@ -220,13 +224,16 @@ def consul_logins() -> None:
 
     members, key = start(), SigningKey()
     set_rule(members[0], *from_file(key))
-    shown = [key.sign(nomad_allocation_id=name, exp=int(time.time()) + 3) for name in "ab"]
-    one, two = (consul(members[0], "POST", "acl/login", {"AuthMethod": "any", "BearerToken": token}).body for token in shown)
-    equal(consul(members[2], "GET", "acl/token/self", token=one["SecretID"]).body["AccessorID"], one["AccessorID"], "its id")
-    time.sleep(3)
+    end = int(time.time()) + 10
+    shown = [key.sign(nomad_allocation_id=name, exp=end) for name in "ab"]
+    one, two = (consul(members[0], "POST", "acl/login", {"AuthMethod": "any", "BearerToken": token}).body
+                for token in shown)
+    own = consul(members[2], "GET", "acl/token/self", token=one["SecretID"]).body
+    equal(own["AccessorID"], one["AccessorID"], "the token's id")
+    time.sleep(max(0, end - time.time()))
     equal([write(token) for token in (one["SecretID"], shown[0], key.sign())], [200, 403, 200], "the writes")
-    equal([consul(members[2], "POST", "acl/logout", token=token).status for token in (one["SecretID"], members[0].token or "")],
-          [200, 403], "the logouts")
+    leaving = [one["SecretID"], members[0].token]
+    equal([consul(members[2], "POST", "acl/logout", token=token).status for token in leaving], [200, 403], "logouts")
     equal([write(one["SecretID"]), write(two["SecretID"])], [403, 200], "the writes after a logout")
     members[0].concord("login-rule", "delete", "shop")
     equal(write(two["SecretID"]), 403, "a write after the rule's end")

@@ -110,6 +110,9 @@ import Testing
         rule.source = source
         rule.keys = []
         apply(.login(.setRule(rule)))
+        #expect(machine.access.allLoginRules.map(\.keys) == [[key]])
+        apply(.login(.learnKeys(source, [])))
+        #expect(machine.access.allLoginRules.map(\.keys) == [[]])
         apply(.login(.learnKeys(source, [key])))
         apply(.login(.setRule(rule)))
         rule.name = Array("s".utf8)

@@ -28,8 +28,8 @@ private let rule: LoginRule = {
 
 private func check(_ text: [UInt8]) {
     guard let token = try? WebToken(parsing: text[...]) else { return }
-    for hasSecret in [false, true] {
-        let id = token.tokenID(under: rule, hasSecret: hasSecret)
+    for instance in [nil, token.allocation] {
+        let id = token.tokenID(under: rule, instance: instance)
         precondition(
             TokenText.isName(id) && LoginRule.name(inTokenID: id) == rule.name, "a token's id is not its rule's")
     }

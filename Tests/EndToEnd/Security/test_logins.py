@@ -15,6 +15,7 @@ from typing import Any
 from launcher import (
     ENVIRONMENT,
     LOOPBACK,
+    PATIENCE,
     PROGRAMS,
     ROOT,
     Member,
@@ -104,7 +105,8 @@ def algorithms() -> None:
     for what, token in refused.items():
         equal(status(members[1], token), 401, what)
         equal(consul(members[1], "POST", "acl/login", {"BearerToken": token}).status, 403, f"{what}, for Consul")
-    check("shop:billing" in members[1].logged("login_refused")[0]["reason"], "the log does not say who was refused")
+    for cause in "'shop:billing' lacks the audience", "has expired":
+        until(lambda: cause in members[1].process.err, f"the log says: {cause}")  # noqa: B023
     equal(len(members[0].get("/v1/auth/tokens")["tokens"]), 2, "the tokens, after thirty logins of one subject")
     until(lambda: "subject shop:billing" in Path("a.audit").read_text(), "the audit log has the login")
     end = int(time.time()) + 8
@@ -114,8 +116,16 @@ def algorithms() -> None:
             return ask(connection, "GET", "/v1/kv/shop/x", None, {"Authorization": f"Bearer {short}"}).status
 
         equal(read(), 200, "a short token")
+        watch = members[2].connect(trusting())
+        watch.request("GET", "/v1/watch?path=/shop/x", headers={"Authorization": f"Bearer {short}"})
+        stream = watch.getresponse()
+        equal(stream.status, 200, "a watch")
         time.sleep(max(0, end - time.time()))
         equal(read(), 401, "an expired token on its connection, while others of its subject last")
+        with contextlib.suppress(http.client.IncompleteRead, ConnectionError):
+            stream.read()
+        check(time.time() < end + PATIENCE, "a watch has outlasted its token")
+    equal(status(members[0], key.sign(id=10 ** 22)), 200, "a token with a large number")
 
 
 def renewals() -> None:
@@ -197,8 +207,12 @@ def issuer() -> None:
     set_rule(members[0], *url, "--keys-ca", "pki/ca.crt")
     equal(status(members[0], old.sign()), 503, "a login while the issuer's certificate is not trusted")
     check("certificate" in members[0].logged("login_keys_unread")[0]["reason"], "the log does not name the cause")
-    set_rule(members[0], *url, "--keys-ca", "site/ca.crt")
+    until(lambda: "login_keys_unread" in typed(members, "doctor").stdout, "the doctor names the rule's URL")
+    set_rule(members[0], *from_file(old), name="any")
+    set_rule(members[0], *url, "--keys-ca", "site/ca.crt", "--claim", "jti=*")
     earlier = old.sign()
+    check(whoami(members[0], earlier)["id"].startswith("login:shop:"), "a rule with unread keys is skipped")
+    members[0].concord("login-rule", "delete", "any")
     equal([status(members[0], earlier), status(members[0], unknown.sign())], [201, 401], "the first logins")
     published[:] = [new]
     equal([status(members[0], new.sign()), status(members[0], earlier)], [200, 401], "the logins after a rotation")
@@ -214,7 +228,9 @@ def issuer() -> None:
     check(waiting.is_alive(), "a known key has waited for the issuer")
     waiting.join()
     equal(statuses, [503], "an unknown key while the issuer is silent")
+    published.clear()
     answers.set()
+    until(lambda: status(members[1], stranger) == status(members[1], new.sign()) == 401, "the last key is withdrawn")
 
 
 def consul_logins() -> None:
@@ -235,6 +251,9 @@ def consul_logins() -> None:
     leaving = [one["SecretID"], members[0].token]
     equal([consul(members[2], "POST", "acl/logout", token=token).status for token in leaving], [200, 403], "logouts")
     equal([write(one["SecretID"]), write(two["SecretID"])], [403, 200], "the writes after a logout")
+    others = [consul(members[0], "POST", "acl/login", {"BearerToken": key.sign()}).body["SecretID"] for _ in range(3)]
+    consul(members[0], "POST", "acl/logout", token=others[2])
+    equal([write(token) for token in others], [200, 200, 403], "the logins of one subject outside Nomad")
     members[0].concord("login-rule", "delete", "shop")
     equal(write(two["SecretID"]), 403, "a write after the rule's end")
 

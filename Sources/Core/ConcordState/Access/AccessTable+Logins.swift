@@ -34,8 +34,12 @@ extension AccessTable {
     private mutating func replace(with given: LoginRule) throws(RefusalError) {
         var rule = given
         try require(rule.roles.allSatisfy { roles.find($0) != nil }, .roleNotFound)
-        if let source = rule.source { rule.keys = allLoginRules.first { $0.source == source }?.keys ?? [] }
-        if let old = loginRules.record(rule.name)?.rule {
+        let old = loginRules.record(rule.name)?.rule
+        if let source = rule.source {
+            // Keys that the operator has given serve until the source has been read.
+            rule.keys = (allLoginRules.first { $0.source == source } ?? (old?.source == nil ? old : nil))?.keys ?? []
+        }
+        if let old {
             // The claims that its workloads have shown are not kept, so they must all log in again.
             if old.mark != rule.mark { endLoginRule(rule.name) }
         } else {

@@ -17,7 +17,7 @@ package struct WebKey: Codable, Equatable, Sendable {
             text.flatMap { Base64URL.decode(ArraySlice($0.utf8.prefix { $0 != UInt8(ascii: "=") })) } ?? []
         }
         let id = Array((kid ?? "").utf8)
-        guard use ?? "sig" == "sig", id.count <= LoginLimits.textBytesMax else { return nil }
+        guard ["sig", "jwt-svid"].contains(use ?? "sig"), id.count <= LoginLimits.textBytesMax else { return nil }
         if kty == "RSA" {
             let (modulus, exponent) = (Array(bytes(n).drop { $0 == 0 }), Array(bytes(e).drop { $0 == 0 }))
             let algorithms: [LoginKey.Algorithm] = [.rs256, .rs384, .rs512, .ps256, .ps384, .ps512]
@@ -54,12 +54,13 @@ package struct WebKeySet: Codable, Sendable {
     }
 
     /// Leaves out the keys for other purposes, as RFC 7517 §5 asks.
-    package func usableKeys() throws(Problem) -> [LoginKey] {
+    /// - Parameter mayBeEmpty: an issuer can withdraw all its keys.
+    package func usableKeys(mayBeEmpty: Bool = false) throws(Problem) -> [LoginKey] {
         guard !keys.contains(where: \.isSecret) else {
             throw Problem(.invalidRequest, "the set has a private or a symmetric key; give only public ones")
         }
         let usable = keys.compactMap(\.key)
-        guard (1...LoginLimits.keysMax).contains(usable.count) else {
+        guard (1...LoginLimits.keysMax).contains(usable.count) || mayBeEmpty && keys.isEmpty else {
             throw Problem(
                 .invalidRequest,
                 "the set must have 1 to \(LoginLimits.keysMax) keys for signatures: RSA of 2048 bits or more, P-256, P-384, P-521 or Ed25519"

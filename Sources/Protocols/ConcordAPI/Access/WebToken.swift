@@ -46,7 +46,7 @@ package struct WebToken: Sendable {
             WebToken.hasForm(given)
             ? given.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false).compactMap(Base64URL.decode)
             : []
-        guard parts.count == 3, parts[..<2].allSatisfy({ (try? StrictJSON.memberNames(of: $0)) != nil }) else {
+        guard parts.count == 3, parts[..<2].allSatisfy({ WebToken.object($0).text.first == UInt8(ascii: "{") }) else {
             throw fault("is not two JSON objects and a signature")
         }
         let header = WebToken.object(parts[0])
@@ -70,6 +70,7 @@ package struct WebToken: Sendable {
         (startsAt, expiresAt) = (start, end)
     }
 
+    /// Only the issuer can sign malformed JSON. Of two members with one name, the last counts, as RFC 7519 §4 allows.
     private static func object(_ bytes: [UInt8]) -> TrustedJSON { TrustedJSON(Array(bytes.drop { $0 <= 0x20 })) }
 
     private static func milliseconds(_ seconds: TrustedJSON) -> UInt64? {
@@ -79,7 +80,8 @@ package struct WebToken: Sendable {
     /// The bytes that the signature is of.
     package var signed: [UInt8] { Array(text[..<(text.lastIndex(of: UInt8(ascii: ".")) ?? 0)]) }
 
-    package var namesKey: Bool { keyID != nil }
+    /// Set if Nomad has issued it.
+    package var allocation: [UInt8]? { claims.member("nomad_allocation_id").string }
 
     /// The header only chooses among the keys. It never says what a key is for.
     package func mayBeSigned(with key: LoginKey) -> Bool {
@@ -105,11 +107,10 @@ package struct WebToken: Sendable {
     }
 
     /// The id of the token that a rule makes for this subject.
-    /// - Parameter hasSecret: whether it gets a secret, of which each allocation or pod needs its own.
-    package func tokenID(under rule: LoginRule, hasSecret: Bool) -> [UInt8] {
-        let instance = ["nomad_allocation_id", "/kubernetes.io/pod/uid"].flatMap { values(of: Array($0.utf8)) }.first
+    /// - Parameter instance: tells apart the holders that get secrets of their own.
+    package func tokenID(under rule: LoginRule, instance: [UInt8]? = nil) -> [UInt8] {
         var writer = ByteWriter()
-        for part in [subject] + (hasSecret ? [instance ?? []] : []) { writer.writeBytes(part) }
+        for part in [subject, instance].compactMap(\.self) { writer.writeBytes(part) }
         let digest = TokenText.secret(of: Array(SHA256.digest(writer.bytes[...]).prefix(10))).utf8
         let readable = subject.suffix(max(0, AccessLimits.nameBytesMax - rule.tokenPrefix.count - digest.count - 1))
         return rule.tokenPrefix + readable.map { TokenText.isName([0x61, $0]) ? $0 : UInt8(ascii: "_") } + ":".utf8

@@ -16,6 +16,15 @@ extension HTTPFrontEnd {
         return connection.login.flatMap(gateway.logins.principal(of:))
     }
 
+    /// A watch ends with the web token that has opened it, although others of its subject keep their token alive. Its
+    /// client resumes it with a newer one.
+    func hasLostLogin(_ connection: ServedConnection) -> Bool {
+        guard let login = connection.login, connection.isWatching,
+            LoginRule.name(inTokenID: Array(connection.request.principal.name)) != nil
+        else { return false }
+        return gateway.logins.principal(of: login) != connection.request.principal
+    }
+
     /// - Returns: whether the request shows a web token, and goes on after the login.
     @inline(never) func logIn(for request: HTTPRequest, on connection: ServedConnection) -> Bool {
         guard connection.request.principal == .invalid, gateway.logins.isNeeded,
@@ -34,6 +43,7 @@ extension HTTPFrontEnd {
                 respond(with: ImmediateReply(problem, to: request), on: connection)
             } else {
                 connection.request.principal = (try? result.get()) ?? .invalid
+                connection.login = BearerReader.token(of: request).flatMap(gateway.logins.known)
                 gateway.attribute(connection.channel, to: connection.request.principal)
                 decide(request, on: connection, isAfterBarrier: false)
             }

@@ -123,7 +123,10 @@ package final class HTTPFrontEnd: FrontEnd {
         channel.wantsInput = (connection.keepsUp || takesMore) && !channel.isFull
     }
 
-    package func deadline(of channel: Channel) -> UInt64 { connections[channel.slot]?.deadline ?? 0 }
+    package func deadline(of channel: Channel) -> UInt64 {
+        guard let connection = connections[channel.slot], !hasLostLogin(connection) else { return 0 }
+        return connection.deadline
+    }
 
     package func timeOut(_ channel: Channel) {
         guard let connection = connections[channel.slot], channel.stage == .open, channel.output.isEmpty else { return }

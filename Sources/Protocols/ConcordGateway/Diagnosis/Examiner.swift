@@ -17,6 +17,7 @@ package final class Examiner {
     package func examine(_ member: Member) {
         let gateway = member.gateway
         faults = gateway.member.isHealthy ? machineFaults : []
+        gateway.logins.tend()
         if gateway.now >= nextSightings {
             nextSightings = gateway.now + DiagnosisLimits.sightingMilliseconds
             gateway.logSightings(to: member.replica.state)

@@ -25,6 +25,9 @@ final class IssuerKeys {
     private struct Issuer {
         var askedAt: UInt64?
         var isBeingRead = false
+        /// When the last reading ended, and whether it failed.
+        var result: (at: UInt64, isFailure: Bool)?
+        var warnedAt: UInt64?
         /// Those who have come since the reading began, which may be too old for them.
         var next: [(Bool) -> Void] = []
     }
@@ -39,11 +42,20 @@ final class IssuerKeys {
         self.requests = requests
     }
 
-    /// Notices a key that the issuer has withdrawn. Nobody waits for this.
-    func keepFresh(_ source: KeySource) {
-        let issuer = issuers[source] ?? Issuer()
-        let isDue = issuer.askedAt.map { gateway.now >= $0 + LoginDeskLimits.refreshMilliseconds } ?? true
-        if isDue, !issuer.isBeingRead { read(source) }
+    /// Whether a rule has no keys only because nobody has asked its issuer yet.
+    func isUnread(_ rule: LoginRule) -> Bool {
+        rule.keys.isEmpty && rule.source.map { issuers[$0]?.result == nil } == true
+    }
+
+    /// Lets the leader find new and withdrawn keys before any token shows them.
+    func tend() {
+        guard gateway.member.isLeader else { return }
+        for source in gateway.member.access.loginRules.compactMap(\.source) where issuers[source]?.isBeingRead != true {
+            let dueAt = issuers[source]?.result.map {
+                $0.at + ($0.isFailure ? LoginDeskLimits.retryMilliseconds : LoginDeskLimits.refreshMilliseconds)
+            }
+            if gateway.now >= dueAt ?? 0 { read(source) }
+        }
     }
 
     /// - Parameter finish: is told whether the rules now have the issuer's present keys.
@@ -58,9 +70,11 @@ final class IssuerKeys {
         let (issuer, used) = (issuers[source] ?? Issuer(), Set(gateway.member.access.loginRules.compactMap(\.source)))
         let pause = issuer.askedAt.map { ($0 + LoginDeskLimits.fetchPauseMilliseconds).reduced(by: gateway.now) } ?? 0
         issuers = issuers.filter { $1.isBeingRead || used.contains($0) }
-        issuers[source] = Issuer(askedAt: gateway.now + pause, isBeingRead: true)
+        issuers[source] = Issuer(
+            askedAt: gateway.now + pause, isBeingRead: true, result: issuer.result, warnedAt: issuer.warnedAt)
         let end = { [self] (isCurrent: Bool) in
             issuers[source]?.isBeingRead = false
+            issuers[source]?.result = (gateway.now, !isCurrent)
             if issuers[source]?.next.isEmpty == false { read(source) }
             waitingCount -= issuer.next.count
             for finish in issuer.next { finish(isCurrent) }
@@ -70,8 +84,7 @@ final class IssuerKeys {
         } then: { [self] result in
             switch result {
             case .failure(let problem):
-                gateway.notices.append(
-                    .issuerSilent(url: String(decoding: source.url, as: UTF8.self), reason: problem.detail))
+                warn(of: source, problem.detail)
                 end(false)
             case .success(let keys):
                 let isNews = gateway.member.access.loginRules.contains {
@@ -82,5 +95,12 @@ final class IssuerKeys {
             }
         }
         gateway.networkJobs.append(job)
+    }
+
+    private func warn(of source: KeySource, _ reason: String) {
+        guard issuers[source]?.warnedAt.map({ gateway.now >= $0 + LoginDeskLimits.retryMilliseconds / 2 }) ?? true
+        else { return }
+        issuers[source]?.warnedAt = gateway.now
+        gateway.notices.append(.issuerSilent(url: String(decoding: source.url, as: UTF8.self), reason: reason))
     }
 }

@@ -45,6 +45,9 @@ package final class LoginDesk {
     /// Without access control, any token will do.
     package var isNeeded: Bool { gateway.member.access.isEnabled || gateway.member.access.isCatchingUp }
 
+    /// Call this about once a second.
+    func tend() { verifier.issuers.tend() }
+
     package func known(_ text: ArraySlice<UInt8>) -> VerifiedLogin? { verifier.known[SHA256.digest(text)] }
 
     /// Returns who the holder of a web token is, or `nil` if it must log in.
@@ -55,7 +58,7 @@ package final class LoginDesk {
             return standing.principal
         }
         guard let rule = verifier.rule(for: login) else { return nil }
-        let id = login.token.tokenID(under: rule, hasSecret: false)
+        let id = login.token.tokenID(under: rule)
         guard let held = access.token(named: id), held.proof == .digest(rule.standInDigest),
             case let left = (held.refusedAt ?? 0).reduced(by: access.clock),
             left > 2 * LoginDeskLimits.standingMilliseconds
@@ -108,7 +111,8 @@ package final class LoginDesk {
             switch result {
             case .failure(let failure): done(.failure(failure))
             case .success(let (login, rule)):
-                let id = login.token.tokenID(under: rule, hasSecret: true)
+                let instance = login.token.allocation ?? gateway.environment.randomBytes(16)
+                let id = login.token.tokenID(under: rule, instance: instance)
                 let secret = TokenText.secret(of: gateway.environment.randomBytes(TokenText.secretBytes))
                 let token = TokenText.token(id: String(decoding: id, as: UTF8.self), secret: secret)
                 admit(login, by: rule, as: id, .secret(digest: SHA256.digest(ArraySlice(token.utf8))), from: address) {
@@ -133,7 +137,7 @@ package final class LoginDesk {
     private func admitBearer(
         _ login: VerifiedLogin, by rule: LoginRule, from address: String?, then finish: @escaping Done<Principal>
     ) {
-        let id = login.token.tokenID(under: rule, hasSecret: false)
+        let id = login.token.tokenID(under: rule)
         let ttl = min(lifeLeft(of: login) + LoginDeskLimits.marginMilliseconds, LoginLimits.ttlMillisecondsMax)
         admit(login, by: rule, as: id, .bearer(ttlMilliseconds: ttl), from: address) {
             finish($0.map { Principal(token: id, digest: rule.standInDigest) })
@@ -176,8 +180,10 @@ enum LoginDeskLimits {
     static let marginMilliseconds: UInt64 = 5000
     /// How long a login waits for the cluster.
     static let requestMilliseconds: UInt64 = 2000
-    /// A member that uses an issuer's keys reads them again this often, and for an unknown key at most as often as the second.
+    /// The leader reads an issuer's keys this often, and after a failure sooner than the doctor forgets that.
     static let refreshMilliseconds: UInt64 = 300_000
+    static let retryMilliseconds: UInt64 = 10_000
+    /// The least time between two readings, which any stranger's token can cause.
     static let fetchPauseMilliseconds: UInt64 = 1000
     /// The logins under way, and those of them that wait for an issuer. Each holds its web token.
     static let waitingMax = 2048

@@ -29,7 +29,7 @@ final class LoginVerifier {
     private(set) var known: [[UInt8]: VerifiedLogin] = [:]
     private unowned let gateway: Gateway
     private let requests: OwnRequests
-    private let issuers: IssuerKeys
+    let issuers: IssuerKeys
     private var queued: ArraySlice<(attempt: Attempt, keys: [LoginKey])> = []
     private var jobsCount = 0
 
@@ -41,9 +41,8 @@ final class LoginVerifier {
 
     /// Returns the rule by which a verified token counts now.
     func rule(for login: VerifiedLogin) -> LoginRule? {
-        let rule = rules(for: login.token).first { $0.keys.contains(login.key) }
-        if let source = rule?.source { issuers.keepFresh(source) }
-        return rule
+        // A rule whose keys have yet to be read may take precedence.
+        rules(for: login.token).prefix { !issuers.isUnread($0) }.first { $0.keys.contains(login.key) }
     }
 
     func verify(_ text: ArraySlice<UInt8>, then finish: @escaping Done) {
@@ -83,16 +82,14 @@ final class LoginVerifier {
                 if let failure { attempt.finish(.failure(failure)) } else { advance(attempt) }
             }
         }
-        if attempt.tried.isEmpty || !token.namesKey,
-            let source = rules.compactMap(\.source).first(where: { !attempt.asked.contains($0) })
-        {
+        if let source = rules.compactMap(\.source).first(where: { !attempt.asked.contains($0) }) {
             attempt.asked.insert(source)
             return issuers.fetch(source) { [self] isAnswered in
                 attempt.isIssuerSilent = attempt.isIssuerSilent || !isAnswered
                 advance(attempt)
             }
         }
-        if attempt.isIssuerSilent {
+        if attempt.isIssuerSilent, attempt.tried.isEmpty || known[attempt.digest] != nil {
             return attempt.finish(
                 .failure(.unavailable("the web token's key is not known, and its issuer's keys cannot be read")))
         }

@@ -13,7 +13,7 @@ extension LoginEnvironment {
     } readKeys: { source, pause in
         // It is never signalled, and only used to sleep.
         _ = (try? Wakeup())?.wait(milliseconds: Int32(clamping: pause))
-        return Result { () throws(Problem) in try WebKeySet(parsing: source.read()).usableKeys() }
+        return Result { () throws(Problem) in try WebKeySet(parsing: source.read()).usableKeys(mayBeEmpty: true) }
     }
 }
 

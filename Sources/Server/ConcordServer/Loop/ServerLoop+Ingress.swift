@@ -41,15 +41,14 @@ extension ServerLoop {
                 "registration_refused",
                 [("address", .text(address)), ("reason", .text(reason)), ("repeated", .number(repeated))])
         case .loginRefused(let address, let reason):
-            // The reason quotes the token, so strangers could vary it without end.
-            guard let repeated = throttle.admit("login from \(address)", now: now) else { return }
+            // Strangers could vary without end what the reason quotes from the token.
+            let cause = reason.split(separator: "'", omittingEmptySubsequences: false).last ?? ""
+            guard let repeated = throttle.admit("login from \(address)\(cause)", now: now) else { return }
             log.warning(
                 "login_refused",
                 [("address", .text(address)), ("reason", .text(reason)), ("repeated", .number(repeated))])
         case .issuerSilent(let url, let reason):
-            guard let repeated = throttle.admit(url, now: now) else { return }
-            log.warning(
-                "login_keys_unread", [("url", .text(url)), ("reason", .text(reason)), ("repeated", .number(repeated))])
+            log.warning("login_keys_unread", [("url", .text(url)), ("reason", .text(reason))])
         case .backupEnded(let bytes, let milliseconds, let abortReason):
             let fields: [(StaticString, LogValue)] = [
                 ("bytes", .number(bytes)), ("milliseconds", .number(milliseconds)),

@@ -84,10 +84,13 @@ extension ClusterModel {
 
     private mutating func setLoginRule(_ name: String, _ body: JSON) throws(ModelReply) {
         guard Access.roles(of: body).allSatisfy({ access.roles[$0] != nil }) else { throw .problem("not_found") }
+        let given = access.loginRules[name].flatMap { $0["keys_url"] == nil ? $0 : nil }
+        let sharing = access.loginRules.sorted { $0.key < $1.key }.first { $1["keys_url"] != nil }?.value
         access.loginRules[name] = [
             "name": name, "issuer": body["issuer"], "audience": body["audience"], "claims": body["claims"],
             "roles": body["roles"], "keys_url": body["keys_url"],
-            "key_ids": body["keys"]?.elements.compactMap { $0["kid"] } ?? [],
+            "key_ids": body["keys"]?.elements.compactMap { $0["kid"] } ?? (sharing ?? given)?["key_ids"]?.elements
+                ?? [],
         ]
     }
 

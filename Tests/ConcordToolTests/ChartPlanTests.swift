@@ -38,6 +38,24 @@ import Testing
         }
     }
 
+    @Test func `neither a forgotten backup nor a lost record replaces the data unasked`() {
+        var facts = ChartFacts(wanted: 3)
+        facts.scale = 1
+        facts.restorer = .off
+        facts.pods[0] = ChartFacts.Pod(.empty, isOutdated: false)
+        facts.hasLostRecord = true
+        #expect(ChartPlan.next(facts) != .enter(.founding))
+        facts.stage = .running(cluster: "a")
+        facts.backup = "monday.snapshot"
+        facts.cluster = ChartFacts.Cluster(id: "a", members: [], joining: nil)
+        #expect(ChartPlan.next(facts) == .noteSpent(backup: "monday.snapshot"))
+        facts.spentBackup = facts.backup
+        facts.cluster = nil
+        #expect(ChartPlan.next(facts) != .enter(.restoring))
+        facts.backup = nil
+        #expect(ChartPlan.next(facts) == .noteSpent(backup: nil))
+    }
+
     @Test func `a template that does not start replaces no pod that merely restarts`() {
         var facts = ChartFacts(wanted: 3)
         facts.stage = .running(cluster: "a")

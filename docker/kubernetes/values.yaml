@@ -65,9 +65,11 @@ backup:
   class: ""
   # A claim of your own, in place of the one that the chart creates.
   existingClaim: ""
+  resources:
+    requests: {cpu: 50m, memory: 64Mi}
 
 restore:
-  # The name of a file on the backup claim. It is restored once, and only when the volumes of all members are empty.
+  # The name of a file on the backup claim. It is restored once, and only if it is set after all members have lost their volumes.
   backup: ""
   # How long to wait for the old cluster's leases to end. By default, the longest TTL in the backup, from 15s to 3m.
   leaseWait: ""

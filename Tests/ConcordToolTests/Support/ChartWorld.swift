@@ -60,7 +60,7 @@ struct ChartWorld {
     var facts: ChartFacts {
         var facts = ChartFacts(wanted: wanted)
         facts.backup = backup
-        facts.restoredBackup = restoredBackup
+        facts.spentBackup = restoredBackup
         facts.stage = stage
         facts.scale = scale
         facts.isSettled = true
@@ -84,6 +84,7 @@ struct ChartWorld {
             if next == .restored { restoredBackup = backup }
             if next == .founding || next == .restoring, !directories.isEmpty { violations.append("\(next) over data") }
             stage = next
+        case .noteSpent(let backup): restoredBackup = backup
         case .scale(let count):
             scale = count
             for number in pods.keys where number >= count { pods[number]?.state = .terminating }

@@ -36,8 +36,9 @@ def update_and_resize(node: Node) -> None:
     settle("it has shrunk to three", node, 3)
     equal(member_ids(), members, "the members")
 
+    run("bin/concord", "token", "revoke", "kubernetes-join")
     kubectl("delete", "pvc/data-concord-1", "pod/concord-1")
-    settle("concord-1 is replaced after losing its volume", node, 3, without=[members["concord-1"]])
+    settle("concord-1 is replaced after losing its volume and token", node, 3, without=[members["concord-1"]])
 
 
 def restore(node: Node, load: Load) -> None:
@@ -48,12 +49,13 @@ def restore(node: Node, load: Load) -> None:
            lambda: kubectl("get", "deployment/concord-restore", "-o", "jsonpath={.spec.replicas}") == "0")
     time.sleep(6)
     equal((secret("concord-cluster")["id"], run("bin/concord", "get", "/later")), (old, "x"), "the live data")
-    upgrade("restore.backup=")
 
     def lose_all() -> None:
         kubectl("delete", "pvc,pod", "-l", "app.kubernetes.io/name=concord")
 
     lose_all()
+    expect("a forgotten value restores nothing", lambda: controller_says("named before their loss"))
+    upgrade("restore.backup=")
     expect("without any volume, the controller waits", lambda: controller_says("all volumes are empty; set"))
     check(not node.ready and secret("concord-cluster")["id"] == old, "a second cluster has formed")
     upgrade(f"restore.backup={backup}")
@@ -65,7 +67,7 @@ def restore(node: Node, load: Load) -> None:
     check(int(token) > int(load.holder.out), "a fencing token has gone back")
 
     lose_all()
-    expect("it is not restored twice", lambda: controller_says("was restored before"))
+    expect("it is not restored twice", lambda: controller_says("named before their loss"))
 
     helm("uninstall", "concord", "--wait")
     kubectl("delete", "secrets", "--all")

@@ -1,3 +1,13 @@
+{{/* Begins the name of every object. As a part of another chart, it must not select that chart's pods. */}}
+{{- define "concord.name" -}}
+{{- $name := ternary (printf "%s-concord" .Release.Name) .Release.Name (contains "/charts/" .Template.BasePath) }}
+{{- $isWord := has $name (list "y" "n" "yes" "no" "on" "off" "true" "false" "null") }}
+{{- if or $isWord (not (regexMatch "^[a-z][-a-z0-9]{0,39}$" $name)) }}
+{{- fail "the release's name must begin with a letter, have at most 40 letters, digits and hyphens, and be no keyword of YAML" }}
+{{- end }}
+{{- $name }}
+{{- end }}
+
 {{- define "concord.image" -}}
 {{ required "name the image, as in --set image=registry.example/concord:0.6.0" .Values.image | quote }}
 {{- end }}
@@ -50,7 +60,7 @@ securityContext:
 
 {{/* The names that every member's certificate has, separated by commas. */}}
 {{- define "concord.hosts" -}}
-{{- $services := list .Release.Name }}
+{{- $services := list (include "concord.name" .) }}
 {{- range include "concord.served" . | fromYaml }}{{ $services = append $services .name }}{{ end }}
 {{- $hosts := list "localhost" }}
 {{- range $services }}
@@ -61,11 +71,11 @@ securityContext:
 {{- end }}
 
 {{- define "concord.domain" -}}
-{{ .Release.Name }}-peers.{{ .Release.Namespace }}.svc
+{{ include "concord.name" . }}-peers.{{ .Release.Namespace }}.svc
 {{- end }}
 
 {{- define "concord.backupClaim" -}}
-{{ .Values.backup.existingClaim | default (printf "%s-backups" .Release.Name) }}
+{{ .Values.backup.existingClaim | default (printf "%s-backups" (include "concord.name" .)) }}
 {{- end }}
 
 {{/* The issuer of the port "server" or "peer", given as (list $ PORT). */}}

@@ -1,11 +1,11 @@
 {{- if .Values.agents.enabled }}
-{{- $name := .Release.Name }}
+{{- $name := include "concord.name" . }}
 # Leads each pod to the agent of its own node.
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-agent
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
 spec:
   internalTrafficPolicy: Local
   selector: {app.kubernetes.io/name: {{ $name }}-agent}
@@ -19,7 +19,7 @@ apiVersion: apps/v1
 kind: DaemonSet
 metadata:
   name: {{ $name }}-agent
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
 spec:
   # The new pod takes over the lease before the old one stops, however long its image takes to pull.
   updateStrategy:

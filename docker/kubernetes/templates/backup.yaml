@@ -1,11 +1,11 @@
-{{- $name := .Release.Name }}
+{{- $name := include "concord.name" . }}
 {{- if .Values.backup.enabled }}
 {{- if not .Values.backup.existingClaim }}
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
   name: {{ $name }}-backups
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
   # The backups outlast the release.
   annotations:
     helm.sh/resource-policy: keep
@@ -23,7 +23,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   name: {{ $name }}-backup
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
 spec:
   schedule: {{ quote .Values.backup.schedule }}
   concurrencyPolicy: Forbid
@@ -48,6 +48,7 @@ spec:
                 - {name: CONCORD_TOKEN_FILE, value: /etc/concord/backup/token}
                 - {name: CONCORD_BACKUP_KEEP, value: "{{ int .Values.backup.keep }}"}
                 - {name: CONCORD_BACKUP_EVERY, value: {{ quote .Values.backup.every }}}
+              resources: {{ toJson .Values.backup.resources }}
               volumeMounts:
                 - {name: backups, mountPath: /var/backups/concord}
                 - {name: access, mountPath: /etc/concord/backup, readOnly: true}

@@ -5,10 +5,10 @@
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
-  name: {{ $.Release.Name }}-{{ $kind }}
-  namespace: {{ $.Release.Namespace }}
+  name: {{ include "concord.name" $ }}-{{ $kind }}
+  namespace: {{ quote $.Release.Namespace }}
 spec:
-  secretName: {{ $.Release.Name }}-{{ $kind }}-tls
+  secretName: {{ include "concord.name" $ }}-{{ $kind }}-tls
   issuerRef: {{ include "concord.issuer" (list $ $kind) | fromYaml | toJson }}
   duration: {{ mul $.Values.tls.days 24 }}h
   usages: [digital signature, key encipherment, server auth{{ if eq $kind "peer" }}, client auth{{ end }}]
@@ -17,7 +17,7 @@ spec:
     - trust.{{ include "concord.domain" $ }}
     {{- else }}
     {{- range until 7 }}
-    - {{ $.Release.Name }}-{{ . }}.{{ include "concord.domain" $ }}
+    - {{ include "concord.name" $ }}-{{ . }}.{{ include "concord.domain" $ }}
     {{- end }}
     {{- end }}
     {{- if eq $kind "server" }}

@@ -1,4 +1,4 @@
-{{- $name := .Release.Name }}
+{{- $name := include "concord.name" . }}
 {{- $pods := list }}
 {{- $claims := list }}
 {{- range until 7 }}
@@ -10,13 +10,13 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ $name }}-controller
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ $name }}-controller
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
 rules:
   - apiGroups: [""]
     resources: [secrets]
@@ -42,16 +42,16 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: {{ $name }}-controller
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-controller}
 subjects:
-  - {kind: ServiceAccount, name: {{ $name }}-controller, namespace: {{ .Release.Namespace }}}
+  - {kind: ServiceAccount, name: {{ $name }}-controller, namespace: {{ quote .Release.Namespace }}}
 ---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ $name }}-controller
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
 spec:
   replicas: 1
   # Two controllers with different values would undo each other's steps.

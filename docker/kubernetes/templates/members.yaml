@@ -1,4 +1,4 @@
-{{- $name := .Release.Name }}
+{{- $name := include "concord.name" . }}
 {{- $domain := include "concord.domain" . }}
 {{- $served := include "concord.served" . | fromYaml }}
 {{- $isOwn := eq .Values.tls.issuer "controller" }}
@@ -6,7 +6,7 @@
 {{- define "concord.memberEnvironment" -}}
 - name: CONCORD_NAME
   valueFrom: {fieldRef: {fieldPath: metadata.name}}
-- {name: CONCORD_RELEASE, value: {{ .Release.Name | quote }}}
+- {name: CONCORD_RELEASE, value: {{ (include "concord.name" .) | quote }}}
 - {name: CONCORD_NAMESPACE, value: {{ .Release.Namespace | quote }}}
 # The root of a volume may contain lost+found.
 - {name: CONCORD_DATA, value: /var/lib/concord/data}
@@ -26,17 +26,19 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
 spec:
   maxUnavailable: 1
   selector:
     matchLabels: {app.kubernetes.io/name: {{ $name }}}
+    # Any other pod with that label would count as a member that can be spared.
+    matchExpressions: [{key: statefulset.kubernetes.io/pod-name, operator: Exists}]
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
 spec:
   # The controller sets the count of replicas, because members must be removed before their pods are.
   serviceName: {{ $name }}-peers
@@ -74,7 +76,11 @@ spec:
       initContainers:
         - name: volume
           {{- include "concord.container" . | nindent 10 }}
-          command: [bash, -c, "[ -e /var/lib/concord/data/member ] || printf empty >/dev/termination-log"]
+          # From here on, restored data is the member's, and no other restore may replace it.
+          command:
+            - bash
+            - -ec
+            - cd /var/lib/concord; rm -f unserved; [ -e data/member ] || printf empty >/dev/termination-log
           resources: {{ toJson .Values.resources }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/concord}

@@ -1,12 +1,12 @@
 {{- if .Values.restore.backup }}
-{{- $name := .Release.Name }}
+{{- $name := include "concord.name" . }}
 # Writes a backup to the first member's volume. The controller sets the count of replicas, which is 0 unless it has
 # found all volumes empty. Unlike a Job, this needs no right to create pods, and can be applied again with changes.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ $name }}-restore
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
 spec:
   strategy: {type: Recreate}
   selector:
@@ -27,8 +27,10 @@ spec:
             - |
               until grep -qsx restoring /etc/concord/cluster/id; do sleep 1; done
               cd /var/lib/concord
-              if [ ! -e data/member ]; then
-                  rm -rf restoring
+              # The file names the backup until a member starts on it. Until then, another may take its place.
+              if [ ! -e data/member ] || { [ -e unserved ] && ! grep -qxF {{ .Values.restore.backup }} unserved; }; then
+                  rm -rf restoring data
+                  echo {{ .Values.restore.backup }} >unserved
                   concordd restore --take-over --from /var/backups/concord/{{ .Values.restore.backup }} --data restoring \
                       --name {{ $name }}-0 --advertise-peer {{ $name }}-0.{{ include "concord.domain" . }}:7401
                       {{- with .Values.restore.leaseWait }} --lease-wait {{ . }}{{ end }}

@@ -1,11 +1,10 @@
-{{- $name := .Release.Name }}
-{{- if gt (len $name) 40 }}{{ fail "the release's name must have at most 40 characters" }}{{ end }}
+{{- $name := include "concord.name" . }}
 # The members' names. They must resolve before the members are ready, or no cluster could form.
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-peers
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {app.kubernetes.io/name: {{ $name }}-peers}
 spec:
   clusterIP: None
@@ -26,7 +25,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $service }}
-  namespace: {{ $.Release.Namespace }}
+  namespace: {{ quote $.Release.Namespace }}
 spec:
   selector: {app.kubernetes.io/name: {{ $name }}}
   ports: {{ toJson $ports }}

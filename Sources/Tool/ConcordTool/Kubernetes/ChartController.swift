@@ -25,6 +25,8 @@
         private var notes: ChangeNotes
         /// The client, and the token, authorities and scale for which it was made.
         private var connection: (client: ConcordClient, purpose: [String])?
+        /// Whether the cluster has refused the token with which the controller and new members ask it.
+        private var isRefused = false
 
         init(_ release: ChartRelease, tool: Tool) throws(ConcordError) {
             self.release = release
@@ -54,6 +56,10 @@
             let trust = stage == .absent ? nil : try await keys.maintain(isNew: false, &notes)
             var sight = try await look(record: record)
             sight.facts.stage = stage
+            if stage == .absent {
+                sight.facts.hasLostRecord = try await api.get("secrets/\(release.name)-admin") != nil
+            }
+            isRefused = false
             // The cluster is asked last, because the steps that can cost the quorum rest on its answer.
             if let trust, stage != .restoring { sight.facts.cluster = await ask(sight, trusting: trust) }
             let action = ChartPlan.next(sight.facts)
@@ -65,7 +71,9 @@
                 failure = error
             }
             if case .running(let id) = stage, let record, let trust {
-                try await tokens.maintain(cluster: id, record: record, trust: trust, scale: sight.facts.scale, &notes)
+                try await tokens.maintain(
+                    cluster: id, record: record, trust: trust, scale: sight.facts.scale, replacesJoinToken: isRefused,
+                    &notes)
             }
             if let failure { throw failure }
         }
@@ -79,14 +87,16 @@
             var sight = Sight(
                 facts: ChartFacts(wanted: parsed[KubernetesDeclaration.replicas]), record: record, set: set)
             sight.facts.backup = parsed[KubernetesDeclaration.backup]
-            sight.facts.restoredBackup = record?.word("restored")
+            sight.facts.spentBackup = record?.word("restored")
             sight.facts.scale = set.spec?.replicas ?? 1
             sight.facts.isSettled = set.status?.availableReplicas ?? 0 >= sight.facts.scale
             if sight.facts.backup != nil {
                 sight.restorer = try await api.get("deployments/\(release.name)-restore")
                 if let restorer = sight.restorer {
                     let hasPods = try await !api.list("pods", of: "\(release.name)-restore").isEmpty
-                    let isDone = restorer.isObserved && restorer.status?.readyReplicas ?? 0 > 0
+                    let isDone =
+                        restorer.isObserved && restorer.status?.readyReplicas ?? 0 > 0
+                        && restorer.status?.updatedReplicas == 1
                     sight.facts.restorer =
                         restorer.spec?.replicas == 0 ? (hasPods ? .stopping : .off) : (isDone ? .done : .working)
                 }
@@ -150,6 +160,7 @@
                 notes.note(nil, about: "cluster")
                 return status.leader == nil ? nil : release.facts(of: status)
             } catch {
+                isRefused = error.code == .unauthenticated
                 notes.note("the cluster does not answer: \(error.description)", about: "cluster")
                 return nil
             }
@@ -161,6 +172,8 @@
             switch action {
             case .rest, .wait: break
             case .enter(let stage): try await enter(stage, sight)
+            case .noteSpent(let backup):
+                try await api.write(secret: "\(release.name)-cluster", ["restored": backup], over: sight.record)
             case .scale(let count): try await api.scale("statefulsets", sight.set, to: count)
             case .runRestorer(let runs):
                 if let restorer = sight.restorer { try await api.scale("deployments", restorer, to: runs ? 1 : 0) }
@@ -202,6 +215,8 @@
             case .rest: "all \(facts.wanted) members are ready and up to date"
             case .wait(let reason): "waiting: \(reason)"
             case .enter(let stage): "recording the id '\(stage.id)'"
+            case .noteSpent(let backup):
+                backup.map { "not restoring \($0), since the cluster serves" } ?? "restore.backup is cleared"
             case .scale(let count): "scaling to \(count)"
             case .runRestorer(let runs): "\(runs ? "starting" : "stopping") \(release.name)-restore"
             case .evict(let number), .deletePod(let number): "replacing \(release.pod(number))"

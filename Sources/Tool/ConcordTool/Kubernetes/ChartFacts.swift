@@ -103,9 +103,11 @@ package struct ChartFacts: Sendable {
     package var wanted: Int
     /// The value `restore.backup`.
     package var backup: String?
-    /// The backup that was restored last.
-    package var restoredBackup: String?
+    /// A value of `restore.backup` that has been restored, or was set while the cluster served.
+    package var spentBackup: String?
     package var stage = ChartStage.absent
+    /// Whether an earlier cluster has left its admin token, although none is recorded.
+    package var hasLostRecord = false
     /// The StatefulSet's count of replicas.
     package var scale = 0
     /// Whether all pods have been ready for some seconds.
@@ -132,6 +134,7 @@ package enum ChartAction: Equatable, Sendable {
     case wait(String)
     /// Creates the keys if this is the first stage, and records the stage.
     case enter(ChartStage)
+    case noteSpent(backup: String?)
     case scale(to: Int)
     case runRestorer(Bool)
     /// Respects the disruption budget, so it cannot coincide with the drain of a node.

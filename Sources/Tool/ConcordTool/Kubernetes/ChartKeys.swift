@@ -27,6 +27,9 @@
                 notes.note("the secret \(name) is missing, so no member can start; put it back", about: "keys")
                 return nil
             }
+            guard files["cluster.secret"] != nil else {
+                throw Self.refusal("the secret \(name) belongs to something else; give this release another name")
+            }
             var trust = files["ca.crt"]
             do throws(ConcordError) {
                 if let source = tool.parsed[KubernetesDeclaration.trustSecret] {

@@ -17,6 +17,12 @@ package struct ChartPlan {
         case .restoring: return restore
         case .restored: return startRestored
         case .running(let id):
+            // A value that somebody has forgotten must not restore an old backup at the next loss.
+            if facts.backup != facts.spentBackup,
+                facts.backup == nil || facts.cluster != nil && facts.leavingClaims.isEmpty
+            {
+                return .noteSpent(backup: facts.backup)
+            }
             guard let cluster = facts.cluster else { return recover }
             guard cluster.id == id else {
                 return .wait("the members belong to cluster \(cluster.id), and not to \(id)")
@@ -34,7 +40,12 @@ package struct ChartPlan {
                 "no cluster is recorded, and not every pod has reported an empty volume; if one has data, put the "
                     + "installation's secrets back")
         }
-        return facts.backup == nil ? .enter(.founding) : beginRestore
+        guard facts.backup == nil else { return beginRestore }
+        return facts.hasLostRecord
+            ? .wait(
+                "a cluster has run here; set restore.backup, or delete its secret with the admin token to form a new one"
+            )
+            : .enter(.founding)
     }
 
     private var found: ChartAction {
@@ -75,8 +86,10 @@ package struct ChartPlan {
         if let action = coverClaims { return action }
         guard areVolumesEmpty else { return repair ?? .wait("the cluster has no leader, or cannot be reached") }
         guard let backup = facts.backup else { return .wait("all volumes are empty; set restore.backup") }
-        return backup == facts.restoredBackup
-            ? .wait("all volumes are empty, and \(backup) was restored before; name another backup") : beginRestore
+        return backup == facts.spentBackup
+            ? .wait(
+                "all volumes are empty, and \(backup) was named before their loss; name another, or clear restore.backup and set it again"
+            ) : beginRestore
     }
 
     /// A restorer that is still there may have finished an earlier restore.

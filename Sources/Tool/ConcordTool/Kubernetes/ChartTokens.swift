@@ -4,7 +4,7 @@
     import ConcordCommandLine
 
     /// Keeps the secrets with access tokens. A token is made when its secret is missing, or when a restored cluster
-    /// refuses it, so one that an operator has revoked stays revoked.
+    /// refuses it, so one that an operator has revoked stays revoked. Only that for joining is always replaced, since nothing works without it.
     struct ChartTokens {
         /// By purpose. The role and the token are both called `kubernetes-PURPOSE`.
         private static let rights = [
@@ -30,7 +30,10 @@
             return record?.word("admin.token") ?? kept ?? TokenText.token(id: "admin", secret: Self.randomSecret())
         }
 
-        func maintain(cluster: String, record: KubernetesObject, trust: String, scale: Int, _ notes: inout ChangeNotes)
+        func maintain(
+            cluster: String, record: KubernetesObject, trust: String, scale: Int, replacesJoinToken: Bool,
+            _ notes: inout ChangeNotes
+        )
             async throws(ConcordError)
         {
             let admin = try await api.get("secrets/\(adminSecret)")
@@ -65,7 +68,7 @@
             }
             let open = (tool.parsed[KubernetesDeclaration.openPorts] ?? []).sorted()
             let note = ([cluster] + open).joined(separator: " ")
-            if record["join.token"] == nil {
+            if record["join.token"] == nil || replacesJoinToken {
                 let values = ["join.token": try await issue("join", with: try client())]
                 try await api.write(secret: record.metadata.name, values, over: record)
             } else if record["open"] != note {

@@ -34,6 +34,7 @@
             var observedGeneration: Int?
             var replicas: Int?
             var readyReplicas: Int?
+            var updatedReplicas: Int?
             var availableReplicas: Int?
             var updateRevision: String?
             var conditions: [Condition]?

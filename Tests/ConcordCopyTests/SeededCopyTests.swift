@@ -24,12 +24,18 @@ import Testing
         let world = CopyWorld(seed: seed, fromConcord: true, toConcord: false)
         world.target.revision = 1_000_000
         world.target.operationsMax = seed % 2 == 0 ? 128 : 5
-        try move(in: world) {
-            world.exporter(.follow, needsRisingRevisions: true)
-        } check: { position in
-            #expect(contents(world.target.keys) == contents(world.source.keys(at: position)))
-            #expect(world.target.keys.values.allSatisfy { $0.created > position })
+        let result = Result {
+            try move(in: world) {
+                world.exporter(.follow, needsRisingRevisions: true)
+            } check: { position in
+                #expect(contents(world.target.keys) == contents(world.source.keys(at: position)))
+                #expect(world.target.keys.values.allSatisfy { $0.created > position })
+            }
         }
+        guard case .failure(let error) = result else { return }
+        // etcd's history does not tell the end of a lease that has been granted again from a program's deletions.
+        let isAmbiguous = world.target.expiredWithKeys.contains { world.target.leases[$0] != nil }
+        #expect(isAmbiguous && (error as? CopyFailure)?.text.hasPrefix("a program has written") == true, "\(error)")
     }
 
     @Test(arguments: seeds) func `a second source changes nothing outside its prefixes`(seed: UInt64) throws {

@@ -18,6 +18,8 @@ final class ModelEtcd: ModelServer {
     private(set) var alarms: Set<UInt64> = []
     var revision: UInt64 = 1
     var compacted: UInt64 = 0
+    /// The leases that have taken keys along.
+    private(set) var expiredWithKeys: Set<Int64> = []
     var operationsMax = 128
     private(set) var isImporting = false
     private(set) var keys: [Key: EtcdKeyValue] = [:]
@@ -96,7 +98,10 @@ final class ModelEtcd: ModelServer {
 
     func expire() {
         guard !isImporting, !alarms.contains(RemoteAlarm.corrupt) else { return }
-        for id in leases.filter({ $0.value.deadline <= now }).keys.sorted() { revoke(id) }
+        for id in leases.filter({ $0.value.deadline <= now }).keys.sorted() {
+            if keys.values.contains(where: { $0.lease == id }) { expiredWithKeys.insert(id) }
+            revoke(id)
+        }
     }
 
     func answer(_ call: RemoteCall, showing run: UInt64 = 0) -> Answer {

@@ -76,12 +76,15 @@ package final class EtcdSource: CopySource {
             let deleted = Set((found.changes ?? []).filter { $0.entry == nil }.map(\.name))
             landmarks = landmarks.prefix(1) + landmarks.dropFirst().filter { !deleted.contains($0.name) }
             remember((found.changes ?? []).compactMap(\.entry))
-            if !deleted.isEmpty, landmarks.count <= CopyLimits.landmarksMax / 2 {
-                var first = ScopeReader(remote, scope)
-                remember((try? first.page(from: .root, before: nil, at: found.position))?.entries ?? [])
-            }
+            if !deleted.isEmpty { replenishLandmarks(at: found.position) }
             return found
-        case .gap: return gap
+        case .gap:
+            // The gap may hide deletions.
+            let states = try states(of: landmarks.map(\.name), at: head) ?? []
+            let gone = zip(landmarks, states).dropFirst().filter { $1.entry?.created != $0.created }.map(\.0)
+            landmarks = landmarks.prefix(1) + landmarks.dropFirst().filter { !gone.contains($0) }
+            replenishLandmarks(at: head)
+            return gap
         // An older watch may have gone with its connection.
         case .ended where isOpen: return try changes(after: position, observe: observe)
         case .ended: throw .unavailable("the watch of \(remote.name) has ended")
@@ -173,6 +176,13 @@ package final class EtcdSource: CopySource {
     /// After a compaction, a wiped source shows only in that all of the oldest keys have gone without an event.
     private func hasLostLandmarks(head: UInt64) throws(CopyFailure) -> Bool {
         try hasWritten(landmarks, head: head).map { !$0 } ?? (landmarks.count > 1)
+    }
+
+    /// The fewer there are, the more likely it is that programs delete them all within one gap.
+    private func replenishLandmarks(at position: UInt64) {
+        guard landmarks.count <= CopyLimits.landmarksMax / 2 else { return }
+        var first = ScopeReader(remote, scope)
+        remember((try? first.page(from: .root, before: nil, at: position))?.entries ?? [])
     }
 
     private func remember(_ entries: [EtcdKeyValue]) {

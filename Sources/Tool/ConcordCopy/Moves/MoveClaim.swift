@@ -75,7 +75,10 @@ package final class MoveClaim {
         replaces = earlier?.run ?? 0
         if earlier == nil { serial = 0 }
         self.raisesRevision = raisesRevision
-        try report()
+        do { try report() } catch {
+            guard case .refused = error, try findEarlier()?.run ?? 0 != replaces else { throw error }
+            throw .unavailable("an earlier run of the move has just reported")
+        }
         hasBegun = true
     }
 

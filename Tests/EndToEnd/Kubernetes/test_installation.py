@@ -14,6 +14,20 @@ from plane import expect, helm, kubectl, secret
 install = plane.programs
 
 
+def lose(*objects: str) -> None:
+    """kubectl's own wait may never end when an object is created again under the same name."""
+    def identities() -> set[str]:
+        return set(kubectl("get", *objects, "--ignore-not-found", "-o", "jsonpath={.items[*].metadata.uid}").split())
+
+    old = identities()
+    kubectl("delete", *objects, "--wait=false")
+    expect("the volumes and their pods are gone", lambda: not old & identities())
+
+
+def lose_all() -> None:
+    lose("pvc,pod", "-l", "app.kubernetes.io/name=concord")
+
+
 def first_lock() -> str:
     return kubectl("exec", "deployment/concord-controller", "--", "concord", "lock", "/demo", "--", "echo", "held")
 
@@ -37,7 +51,7 @@ def update_and_resize(node: Node) -> None:
     equal(member_ids(), members, "the members")
 
     run("bin/concord", "token", "revoke", "kubernetes-join")
-    kubectl("delete", "pvc/data-concord-1", "pod/concord-1")
+    lose("pvc/data-concord-1", "pod/concord-1")
     settle("concord-1 is replaced after losing its volume and token", node, 3, without=[members["concord-1"]])
 
 
@@ -49,9 +63,6 @@ def restore(node: Node, load: Load) -> None:
            lambda: kubectl("get", "deployment/concord-restore", "-o", "jsonpath={.spec.replicas}") == "0")
     time.sleep(6)
     equal((secret("concord-cluster")["id"], run("bin/concord", "get", "/later")), (old, "x"), "the live data")
-
-    def lose_all() -> None:
-        kubectl("delete", "pvc,pod", "-l", "app.kubernetes.io/name=concord")
 
     lose_all()
     expect("a forgotten value restores nothing", lambda: controller_says("named before their loss"))

@@ -58,7 +58,7 @@ extension ConsulScenario {
         let line = pick(
             "GET kv/a", "GET agent/services", "GET session/list", "PUT txn?stale", "PUT agent/check/pass/c1")
         let (strict, stale) = (try hold(Request(line, body: "[]")), try hold(Request("GET kv/a?stale")))
-        try describeCluster()
+        try describeCluster(passesBarriers: false)
         try advance(by: 950)
         try expectSilence(on: stale)
         try advance(by: 50)

@@ -294,7 +294,7 @@ extension ConsulScenario {
         try require(Set(model.catalog.ids.values).count == 4, "nodes have the ids \(model.catalog.ids.values.sorted())")
     }
 
-    func describeCluster() throws {
+    func describeCluster(passesBarriers: Bool = true) throws {
         let (members, id) = (model.catalog.members, model.catalog.ids[node])
         let configuration: Document = [
             "Datacenter": settings.datacenter, "NodeName": node, "NodeID": id, "Revision": "", "Server": false,
@@ -318,8 +318,8 @@ extension ConsulScenario {
             try authorize(caller, ["*"])
             return answer
         }
-        // An agent asks this for callers of whose rights it knows nothing.
-        if chance(20) {
+        // An agent asks this for callers of whose rights it knows nothing. The answer is never stale.
+        if chance(20), passesBarriers {
             try call(Request("GET concord/move")) { _ in Answer.ok.adding("concord-move: none", "concord-move-to: ") }
         }
     }

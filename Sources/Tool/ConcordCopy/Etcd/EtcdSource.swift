@@ -173,9 +173,10 @@ package final class EtcdSource: CopySource {
         return verdict
     }
 
-    /// After a compaction, a wiped source shows only in that all of the oldest keys have gone without an event.
+    /// After a compaction, a wiped etcd shows only in that all of the oldest keys have gone without an event. A Concord
+    /// cluster that starts over has another id.
     private func hasLostLandmarks(head: UInt64) throws(CopyFailure) -> Bool {
-        try hasWritten(landmarks, head: head).map { !$0 } ?? (landmarks.count > 1)
+        try hasWritten(landmarks, head: head).map { !$0 } ?? (isConcord != true && landmarks.count > 1)
     }
 
     /// The fewer there are, the more likely it is that programs delete them all within one gap.

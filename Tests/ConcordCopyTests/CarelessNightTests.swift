@@ -6,9 +6,9 @@ import Testing
         case etcdImport, etcdImportWithUsers, etcdPrefixImport, etcdExport
         case zooKeeperImport, zooKeeperExport, consulImport, consulExport
 
-        /// These reach a lease that ends in the target first, and a write just before the move begins.
+        /// These reach a lease that ends in the target first, a write just before the move, and two delays of one key.
         var rareSeeds: [UInt64] {
-            self == .etcdExport ? [832] : self == .consulImport ? [756, 931, 1139, 1150, 1235, 1380] : []
+            self == .etcdExport ? [832] : self == .consulImport ? [756, 931, 1139, 1150, 1235, 1380, 1546] : []
         }
 
         func scene(seed: UInt64) -> any NightScene {

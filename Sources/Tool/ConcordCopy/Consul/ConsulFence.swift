@@ -14,6 +14,9 @@ package final class ConsulFence: SourceFence {
 
         var delay: UInt64 { json["LockDelay"].asIndex / 1_000_000 }
         var ttl: UInt64 { DurationText.milliseconds(ArraySlice(json["TTL"].string ?? [])) ?? 0 }
+
+        /// How long its holder may still believe in its locks.
+        func wait(at now: UInt64) -> UInt64 { isAlive ? max(delay, ttl) : seenAt + delay - now }
     }
 
     /// What the operator must know of the locks that have been ended.
@@ -122,8 +125,9 @@ package final class ConsulFence: SourceFence {
                 ended.append(Session(json: json, keys: keys, seenAt: session.seenAt, isAlive: false))
             }
         }
-        for session in ended where !session.keys.isEmpty {
-            let delay = session.isAlive ? max(session.delay, session.ttl) : session.seenAt + session.delay - now
+        // A key keeps the first delay that it gets, so the longest comes first.
+        for session in ended.sorted(by: { $0.wait(at: now) > $1.wait(at: now) }) where !session.keys.isEmpty {
+            let delay = session.wait(at: now)
             let isLong = session.isAlive && session.ttl > ConsulLimits.lockDelayMillisecondsMax
             let fields: GoJSON = [
                 "Name": GoJSON(session.json["Name"].asText), "Behavior": session.json["Behavior"],
